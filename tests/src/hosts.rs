@@ -104,6 +104,33 @@ impl Hosts {
         });
     }
 
+    /// Executors that start there from now on find the directory of the table `t` empty.
+    pub fn hide_table(&self, host: usize) {
+        self.mount_over_table(host, |_| {});
+    }
+
+    /// Executors that start there from now on wait for ever when they open a file of the table `t`.
+    pub fn hang_table(&self, host: usize) {
+        let pipe = |path: &Path| rustix::fs::mkfifoat(rustix::fs::CWD, path, 0o644.into()).expect("a pipe");
+        self.mount_over_table(host, pipe);
+    }
+
+    /// `make` gets the path of each file's stand-in.
+    fn mount_over_table(&self, host: usize, make: impl Fn(&Path)) {
+        let table = self.cluster.dir().join("t");
+        let other = self.cluster.dir().join("instead-of-t");
+        std::fs::create_dir(&other).expect("a new directory");
+        for file in std::fs::read_dir(&table).expect("the table") {
+            make(&other.join(file.expect("a file").file_name()));
+        }
+        let worker = format!("--target={}", self.cluster.workers[host].pid());
+        let mounted = Command::new("nsenter")
+            .args(["--mount", &worker, "mount", "--bind"])
+            .args([other, table])
+            .status();
+        assert!(mounted.expect("nsenter runs").success());
+    }
+
     /// The master and the driver still reach it.
     pub fn cut_from_other_workers(&self, host: usize) {
         let lab = self.cluster.lab();

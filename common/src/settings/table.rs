@@ -96,7 +96,7 @@ table! {
         STAGED_BYTES: usize = BYTES, Engine, "firesteel.staged.bytesPerTask", "128m",
             "bytes of files that a task of a staged query scans";
         STAGED_TASKS: usize = TASKS, Engine, "firesteel.staged.maxTasks", "1000",
-            "the most tasks that a stage is cut into";
+            "the most tasks that a stage is cut into, unless a task would then scan over 1 GiB";
         SHUFFLE_TASKS: usize = TASKS, Engine, "firesteel.staged.maxShuffleTasks", "256",
             "the most tasks of a stage that reads a shuffle";
         SPECULATION: bool = FLAG, Engine, "firesteel.speculation", "true",
@@ -122,8 +122,8 @@ table! {
             },
             Engine, "firesteel.shuffle.inlineSize", "32k",
             "map outputs up to this size travel in messages instead of files";
-        RESULT_BUFFER: MemorySize = MEMORY, Engine, "firesteel.result.bufferSize", "16m",
-            "result bytes held back so that a query can start again unseen";
+        RESULT_BUFFER: MemorySize = MEMORY, Engine, "firesteel.result.bufferSize", "1g",
+            "result bytes held back so that a query can start again unseen; beyond 16 MiB on the driver's disk";
         RESULT_MAX: Option<MemorySize> = Type {
                 words: "a size like 4g, or 0",
                 example: "4g",

@@ -1,3 +1,4 @@
+use firesteel_common::exclusion::ExclusionReason;
 use firesteel_common::{ExecutorState, Resources};
 use firesteel_engine::driver::fleet::{Executor, Fleet, LOOK_AGAIN, Readiness, STRAGGLER_PATIENCE};
 use firesteel_engine::version::BUILD;
@@ -201,15 +202,15 @@ fn an_excluded_worker_is_named_comes_back_and_is_never_the_last() {
     let mut f = fleet(t);
     f.update((0..4).map(on).collect(), 4, String::new(), t);
 
-    let first = f.exclude("w1", "it is cut off").unwrap();
+    let first = f.exclude("w1", ExclusionReason::CutOff).unwrap();
     assert_eq!(running(&f), [0, 2, 3]);
-    assert!(f.notices(t)[0].contains("host h (w1) gets no tasks for some minutes: it is cut off"));
+    assert!(f.notices(t)[0].contains("host h (w1) gets no tasks for 5 minutes: it is cut off"));
     f.readmit("w1");
     assert!(running(&f).len() == 4 && f.notices(t).is_empty());
-    assert_eq!(f.exclude("w1", "it is cut off"), Some(first * 2));
+    assert_eq!(f.exclude("w1", ExclusionReason::CutOff), Some(first * 2));
 
-    assert_eq!(f.exclude("w2", "it is cut off"), Some(first));
-    assert_eq!(f.exclude("w3", "it is cut off"), None, "half of them stay");
+    assert_eq!(f.exclude("w2", ExclusionReason::CutOff), Some(first));
+    assert_eq!(f.exclude("w3", ExclusionReason::CutOff), None, "half of them stay");
     f.update(vec![on(1), on(2)], 4, String::new(), t);
     assert_eq!(running(&f), [1, 2]);
 }

@@ -1,7 +1,7 @@
 //! What has become of map outputs that could not be read, and whose fault that is.
 
-use firesteel_engine::driver::jobs::{ABSENCE_MAX, Answers, Cut, HealthTracker, Verdict, judge};
-use firesteel_engine::driver::metering::lag::Lags;
+use firesteel_engine::driver::jobs::{ABSENCE_MAX, Answers, Cut, HealthTracker, Trials, Verdict, judge};
+use firesteel_engine::driver::metering::lag::{Lags, stuck_worker};
 use std::time::{Duration, Instant};
 
 #[test]
@@ -29,7 +29,7 @@ fn blamed(cuts: &str, pause: Duration) -> String {
     let note = |ends: &str| {
         now += pause;
         let cut = Cut { reader: ends[..1].to_owned(), source: ends[1..].to_owned() };
-        health.note(&cut, now).map_or("-".to_owned(), |blame| blame.worker)
+        health.note(&cut, now).unwrap_or("-".to_owned())
     };
     cuts.split(' ').map(note).collect()
 }
@@ -74,4 +74,29 @@ fn a_host_lags_that_stays_far_behind_the_others() {
     assert_eq!(lagging("a b", |round| vec![1, if round % 20 < 8 { 2000 } else { 1 }]), None, "it pauses");
     assert_eq!(lagging("a", |_| vec![2000]), None);
     assert_eq!(lagging("a", |_| Vec::new()), None);
+}
+
+#[test]
+fn a_host_is_blamed_for_failed_tasks_only_if_none_of_their_stage_has_passed_there() {
+    let mut health = HealthTracker::default();
+    let mut blamed = |failed: &str, passed: &str| {
+        let mut trials = Trials::default();
+        failed.chars().for_each(|worker| trials.failed_on(worker.into()));
+        trials.passed_on.extend(passed.chars().map(String::from));
+        health.note_stage(trials, Instant::now()).concat()
+    };
+    assert_eq!(blamed("aaab", "ab"), "", "the code fails now and then");
+    assert_eq!(blamed("aa", "bc"), "a");
+    assert_eq!(blamed("b", "c"), "");
+    assert_eq!(blamed("b", "c"), "b");
+}
+
+#[test]
+fn a_host_is_stuck_if_it_waits_for_a_file_system_and_most_others_do_not() {
+    let stuck = |seconds: [u64; 4]| {
+        stuck_worker(&Vec::from_iter(["a", "b", "c", "d"].into_iter().zip(seconds.map(Duration::from_secs))))
+    };
+    assert_eq!(stuck([0, 25, 0, 2]).as_deref(), Some("b"));
+    assert_eq!(stuck([0, 19, 0, 0]), None);
+    assert_eq!(stuck([18, 25, 16, 0]), None, "the file server is away");
 }

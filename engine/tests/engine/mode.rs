@@ -12,7 +12,7 @@ const GIB: u64 = 1 << 30;
 #[test]
 fn auto_stages_what_is_large_or_long() {
     let mode = |bytes, cores, memory| {
-        Choice::of(Mode::Auto, Files { scanned: bytes, held: bytes }, cores, memory).mode
+        Choice::of(Mode::Auto, Files { scanned: bytes, held: bytes, count: 1 }, cores, memory).mode
     };
     assert_eq!(mode(GIB, 2, Some(4 * GIB)), Mode::Pipelined);
     assert_eq!(mode(2 * GIB, 2, Some(4 * GIB)), Mode::Staged, "three times what it holds does not fit");
@@ -24,7 +24,7 @@ fn auto_stages_what_is_large_or_long() {
 #[test]
 fn auto_stages_what_may_be_preempted_or_runs_udfs_on_several_executors() {
     let choice = |has_udfs, is_preemptible, executors, scanned| {
-        Choice::for_risk(Risk { has_udfs, is_preemptible, executors }, Files { scanned, held: 0 })
+        Choice::for_risk(Risk { has_udfs, is_preemptible, executors }, Files { scanned, held: 0, count: 1 })
     };
     assert_eq!(choice(false, false, 3, GIB), None);
     assert_eq!(choice(true, false, 1, GIB), None, "one executor takes all its work along in any mode");
@@ -37,10 +37,16 @@ fn auto_stages_what_may_be_preempted_or_runs_udfs_on_several_executors() {
 
 #[test]
 fn tasks_come_in_whole_waves_and_are_smaller_where_rows_are_held() {
-    let files = Files { scanned: 600 << 20, held: GIB };
+    let files = Files { scanned: 600 << 20, held: GIB, count: 1 };
     assert_eq!(Choice::of(Mode::Staged, files, 2, None).task_bytes(128 << 20, files.scanned, 2), 100 << 20);
     assert_eq!([256, 10].map(|most| files.shuffle_tasks(2, 2, most)), [48, 10]);
     assert_eq!(Files { held: 0, ..files }.shuffle_tasks(2, 2, 256), 2);
+}
+
+#[test]
+fn a_scan_task_stays_below_a_gibibyte_however_large_the_table() {
+    let tasks = |bytes| firesteel_engine::driver::mode::stage_tasks(bytes, 128 << 20, 40, 1000);
+    assert_eq!([10 * GIB, 500 * GIB, 10_000 * GIB].map(tasks), [80, 1000, 10_000]);
 }
 
 #[test]
@@ -102,7 +108,7 @@ fn what_is_retryable_is_tried_again_and_what_stages_would_cure_in_stages() {
 fn stages_have_whole_waves_of_tasks() {
     assert_eq!(stage_tasks(0, 128, 4, 1000), 4);
     assert_eq!(stage_tasks(128 * 9, 128, 4, 1000), 12);
-    assert_eq!(stage_tasks(u64::MAX, 1, 4, 1000), 1000);
+    assert_eq!(stage_tasks(u64::MAX, 1, 4, 1000), 100_000);
     assert_eq!(stage_tasks(1 << 40, 128, 64, 10), 64, "no slot stays empty for a limit");
     assert_eq!(stage_tasks(1, 0, 0, 0), 1);
 }

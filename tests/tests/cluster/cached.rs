@@ -3,8 +3,11 @@
 //! A script stands still between two statements ([`Bench::step`]) while the test changes the world around it.
 
 use firesteel_tests::cluster::{Cluster, Started, binary};
+use firesteel_tests::hold;
 use firesteel_tests::procs::{self, wait_for};
+use firesteel_tests::status::{items, named_application};
 use rustix::process::Signal;
+use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -154,6 +157,34 @@ fn executors_that_die_lose_nothing_of_a_cached_table() {
         bench.go(&step);
         assert_eq!(bench.finish(started), format!("{0}\nk\n1\n\n{0}", sums(0)), "{mode}");
     }
+}
+
+/// The source is gone meanwhile, so the rows have moved.
+#[test]
+fn a_drain_moves_the_rows_of_a_cached_table_and_ends() {
+    let mut bench = Bench::start(3);
+    let sql = format!("{}CACHE TABLE t;\n{}{SUMS}", bench.table(), bench.step("cached"));
+    let started =
+        bench.submit("staged", &sql, &["--num-executors=2", "--conf=firesteel.cache.memoryFraction=0"]);
+    bench.reached("cached");
+    std::fs::remove_dir_all(bench.source()).unwrap();
+
+    // The step's own task would keep its worker.
+    let status = named_application(&bench.cluster, "staged.sql");
+    let held = hold::held(&bench.signals("cached"));
+    let is_idle = |executor: &&Value| !held.iter().any(|number| executor["number"] == *number);
+    let drained = items(&status, "executors").find(is_idle).unwrap()["worker"].as_str().unwrap().to_owned();
+    let index =
+        bench.cluster.workers.iter().position(|worker| worker.ready_text("worker_id") == drained).unwrap();
+    let directory = bench.cluster.worker_dir(index);
+    assert!(bench.outputs().iter().any(|output| output.starts_with(&directory)));
+
+    let drain = bench.cluster.run(["workers", "drain", &drained, "--timeout=60s"]);
+    assert_eq!(drain.code, 0, "{}\n{}", drain.stderr, bench.cluster.logs());
+    bench.cluster.workers[index].wait();
+    std::fs::remove_dir_all(directory).unwrap();
+    bench.go("cached");
+    assert_eq!(bench.finish(started), format!("k\n1\n\n{}", sums(0)));
 }
 
 /// The source has other rows meanwhile: the result tells that all of it was read again.

@@ -1,7 +1,8 @@
 //! Workers on separate hosts: what a wide shuffle costs, and that an ailing host ends no query.
 
-use firesteel_tests::cluster::{Started, binary};
-use firesteel_tests::hosts::Hosts;
+use firesteel_common::exclusion::ExclusionReason;
+use firesteel_tests::cluster::{Cluster, Started, binary};
+use firesteel_tests::hosts::{Hosts, run_locally};
 use firesteel_tests::{hold, not_tested};
 use std::time::Duration;
 
@@ -28,10 +29,18 @@ fn a_wide_shuffle_of_few_rows_needs_few_connections_and_calls() {
     assert!((1..400).contains(&used.fetches), "{used:?}");
 }
 
-/// The fault comes when every host has a task of the first stage.
-fn survives(mode: &str, ailing: usize, strike: impl Fn(&Hosts, usize)) {
+#[derive(Clone, Copy)]
+enum Fault {
+    FromTheStart(fn(&Hosts, usize)),
+    /// It comes when every host has a task of the first stage.
+    UnderWay(fn(&Hosts, usize)),
+}
+
+/// `FIRESTEEL_TEST_AILING_HOST` chooses another host than `usual`.
+fn survives(mode: &str, usual: usize, fault: Fault, reason: ExclusionReason) {
     const ROWS: u64 = 60_000;
     const FILES: u64 = 8;
+    let ailing = std::env::var("FIRESTEEL_TEST_AILING_HOST").map_or(usual, |host| host.parse().unwrap());
     let Some(hosts) = hosts(4, 1) else { return };
     let signals = hold::signals(&hosts.cluster, "signals");
     let query = format!(
@@ -41,34 +50,109 @@ fn survives(mode: &str, ailing: usize, strike: impl Fn(&Hosts, usize)) {
     );
     let script = hosts.cluster.script("ailing.sql", &(hosts.sparse_table(ROWS, FILES, GIB / 8) + &query));
 
+    if let Fault::FromTheStart(strike) = fault {
+        strike(&hosts, ailing);
+        hold::go(&signals);
+    }
     let mode = format!("--conf=firesteel.execution.mode={mode}");
     let flags = ["--num-executors=4", "-o", "csv", "--conf=firesteel.test.functions=true", &mode];
-    let submitted = Started::of(hosts.cluster.submit(flags).arg(&script));
-    hold::wait(&hosts.cluster, &signals, 4);
-    strike(&hosts, ailing);
-    hold::go(&signals);
+    // Copies of slow tasks would hide a host that is stuck.
+    let submitted =
+        Started::of(hosts.cluster.submit(flags).arg("--conf=firesteel.speculation=false").arg(&script));
+    if let Fault::UnderWay(strike) = fault {
+        hold::wait(&hosts.cluster, &signals, 4);
+        strike(&hosts, ailing);
+        hold::go(&signals);
+    }
 
     let run = submitted.finish();
     assert_eq!(run.stdout, format!("groups,n\n{ROWS},{}\n", ROWS * FILES), "{}", run.stderr);
-    let named = format!("on host {} ", hosts.cluster.lab().address(ailing));
+    let named = format!("host {} ", hosts.cluster.lab().address(ailing));
     let exclusions =
-        Vec::from_iter(run.stderr.lines().filter(|line| line.contains("gets no tasks for some minutes")));
-    assert!(!exclusions.is_empty() && exclusions.iter().all(|line| line.contains(&named)), "{}", run.stderr);
+        Vec::from_iter(run.stderr.lines().filter(|line| line.contains("gets no tasks for 5 minutes")));
+    let is_right = |line: &&str| line.contains(&named) && line.contains(reason.in_words());
+    assert!(!exclusions.is_empty() && exclusions.iter().all(is_right), "{}", run.stderr);
+    assert_operators_see(&hosts.cluster, ailing, reason);
+}
+
+fn assert_operators_see(cluster: &Cluster, ailing: usize, reason: ExclusionReason) {
+    let worker = cluster.workers[ailing].ready_text("worker_id");
+    let words = reason.in_words();
+    let listed = cluster.run(["workers"]).stdout;
+    let notes = Vec::from_iter(listed.lines().filter(|line| line.contains("is excluded by app-")));
+    assert!(matches!(notes[..], [note] if note.starts_with(&worker) && note.ends_with(words)), "{listed}");
+
+    let doctor = cluster.run(["doctor"]).stdout;
+    assert!(doctor.contains(&format!("warn  worker {worker}: excluded by app-")), "{doctor}");
+    let metric = format!("firesteel_worker_exclusions{{worker=\"{worker}\",reason=\"{}\"}} 1", reason.code());
+    assert!(cluster.get(&cluster.ui(), "/metrics").unwrap().contains(&metric));
+    for page in ["/".to_owned(), format!("/worker/{worker}")] {
+        assert!(cluster.get(&cluster.ui(), &page).unwrap().contains(words), "{page}");
+    }
 }
 
 #[test]
 fn a_host_whose_workers_port_is_closed_is_named_and_left_out() {
-    survives("staged", 1, Hosts::close_worker_port);
+    survives("staged", 1, Fault::UnderWay(Hosts::close_worker_port), ExclusionReason::PortClosed);
 }
 
 #[test]
 fn a_host_that_is_cut_from_the_other_workers_is_named_and_left_out() {
-    survives("auto", 2, Hosts::cut_from_other_workers);
+    survives("auto", 2, Fault::UnderWay(Hosts::cut_from_other_workers), ExclusionReason::CutOff);
 }
 
 #[test]
 fn a_host_that_holds_a_pipelined_query_up_is_named_and_left_out() {
-    survives("pipelined", 3, Hosts::starve);
+    survives("pipelined", 3, Fault::UnderWay(Hosts::starve), ExclusionReason::Slow);
+}
+
+#[test]
+fn a_host_with_a_hung_mount_is_named_and_left_out() {
+    survives("auto", 0, Fault::FromTheStart(Hosts::hang_table), ExclusionReason::Stuck);
+}
+
+#[test]
+fn a_host_with_a_hung_mount_is_left_out_of_a_staged_query() {
+    survives("staged", 2, Fault::FromTheStart(Hosts::hang_table), ExclusionReason::Stuck);
+}
+
+#[test]
+fn a_host_that_lacks_a_mount_is_named_and_left_out() {
+    survives("auto", 1, Fault::FromTheStart(Hosts::hide_table), ExclusionReason::FailsTasks);
+}
+
+#[test]
+fn a_broadcast_crosses_the_network_once_for_each_executor() {
+    const ROWS: u64 = 30_000;
+    let Some(hosts) = hosts(2, 2) else { return };
+    hosts.sparse_table(100, 24, GIB / 8);
+    let names = hosts.cluster.dir().join("names.parquet");
+    run_locally(&format!(
+        "COPY (SELECT value AS v, md5(CAST(value AS VARCHAR)) AS name FROM range({ROWS})) TO '{}'",
+        names.display()
+    ));
+
+    let big = hosts.cluster.dir().join("t");
+    // The second join has a condition, for which each task builds its own table.
+    for condition in ["t.v = n.v", "t.v = n.v AND t.k < length(n.name)"] {
+        let query = format!(
+            "SELECT /*+ BROADCAST(n) */ count(*) AS n, max(concat(k, name)) > '' AS has_names
+             FROM parquet.`{}` t JOIN parquet.`{}` n ON {condition}",
+            big.display(),
+            names.display()
+        );
+        let before = hosts.usage();
+        let flags = [
+            "--dialect=spark",
+            "--num-executors=2",
+            "--executor-cores=2",
+            "--conf=firesteel.execution.mode=staged",
+        ];
+        let result = hosts.cluster.csv("client", &hosts.cluster.script("join.sql", &query), &flags);
+        assert_eq!(result, "n,has_names\n2400,true\n");
+        let sent = hosts.usage().since(before).sent_bytes;
+        assert!((ROWS * 20..ROWS * 120).contains(&sent), "{condition}: {sent} bytes");
+    }
 }
 
 #[test]

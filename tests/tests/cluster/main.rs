@@ -77,3 +77,4 @@ mod tpch;
 mod travel;
 mod upgrade;
 mod wheel;
+mod writers;

@@ -274,6 +274,28 @@ fn results_larger_than_the_buffer_stream_through() {
     }
 }
 
+/// Over 16 MiB of the result have reached the driver when the last rows stand still.
+#[test]
+fn an_executor_killed_while_it_sends_a_large_result_ends_no_query() {
+    const ROWS: usize = 200_000;
+    let cluster = Cluster::start(2, 1);
+    let signals = firesteel_tests::hold::signals(&cluster, "signals");
+    let sql = format!(
+        "SELECT test_hold(value, {ROWS} - 1, '{}') AS n,
+                repeat(CAST(value % 10 AS VARCHAR), 200) AS text FROM range({ROWS})",
+        signals.display()
+    );
+    let script = cluster.script("large.sql", &sql);
+    let mut submit = cluster.submit(["-o", "csv", "--conf=firesteel.test.functions=true"]);
+    let started = firesteel_tests::cluster::Started::of(submit.arg(script));
+    let held = firesteel_tests::hold::wait(&cluster, &signals, 1);
+    firesteel_tests::procs::kill(cluster.executor(*held.first().unwrap()).pid, rustix::process::Signal::KILL);
+    firesteel_tests::hold::go(&signals);
+
+    let run = started.finish();
+    assert_eq!((run.code, run.stdout.lines().count()), (0, ROWS + 1), "{}", run.stderr);
+}
+
 /// Joins and groups of a few rows do not pay for a shuffle.
 #[test]
 fn a_small_query_is_one_task() {

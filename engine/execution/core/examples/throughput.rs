@@ -182,6 +182,7 @@ fn job(shape: &Shape, number: u32) -> JobSpec {
         after: Vec::new(),
         asks: false,
         repeatable: true,
+        has_effects: false,
         near: workers.iter().cycle().take(tasks as usize).cloned().map(Some).collect(),
     });
     JobSpec {

@@ -26,7 +26,7 @@ pub enum Action {
     ResultReady {
         attempt: AttemptId,
     },
-    /// All that a stage reads is there, and it [asks](crate::StageSpec::asks): it waits for [`crate::Event::Widen`]. Said once.
+    /// All that a stage reads is there, and it [asks](crate::StageSpec::asks): it waits for [`crate::Event::Resize`]. Said once.
     StageReady {
         job: JobId,
         stage: StageId,

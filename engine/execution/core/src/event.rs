@@ -36,11 +36,11 @@ pub enum Event {
         worker: WorkerKey,
         reason: String,
     },
-    /// The answer to [`crate::Action::StageReady`]: so many tasks more, numbered after those that there are.
-    Widen {
+    /// The answer to [`crate::Action::StageReady`]: the stage has so many tasks, more or fewer than planned, and at least one.
+    Resize {
         job: JobId,
         stage: StageId,
-        more: u32,
+        tasks: u32,
     },
     Succeeded {
         attempt: AttemptId,

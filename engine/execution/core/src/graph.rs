@@ -17,6 +17,7 @@ pub(crate) struct Node {
     pub id: StageId,
     pub tasks: u32,
     pub asks: bool,
+    pub has_effects: bool,
     pub repeatable: bool,
     pub near: Vec<Option<WorkerKey>>,
     pub result: bool,
@@ -112,6 +113,7 @@ impl Graph {
                 id: stage.id,
                 tasks: stage.tasks,
                 asks: stage.asks,
+                has_effects: stage.has_effects,
                 repeatable: stage.repeatable,
                 near: stage.near.clone(),
                 result: result[old],
@@ -169,6 +171,7 @@ mod tests {
             after: Vec::new(),
             asks: false,
             repeatable: true,
+            has_effects: false,
             near: Vec::new(),
         };
         JobSpec {

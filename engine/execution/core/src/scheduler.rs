@@ -116,9 +116,9 @@ impl Scheduler {
                     }
                 }
             }
-            Event::Widen { job, stage, more } => {
+            Event::Resize { job, stage, tasks } => {
                 if let Some(job) = self.jobs.get_mut(&job) {
-                    job.widen(cx, stage, more);
+                    job.resize(cx, stage, tasks);
                 }
             }
             Event::Succeeded { attempt, output } => match self.jobs.get_mut(&attempt.task.job) {

@@ -25,9 +25,11 @@ pub struct StageSpec {
     /// Stages that must have ended once before this one starts, though it reads nothing of theirs: what is learnt from them
     /// makes it cheaper.
     pub after: Vec<StageId>,
-    /// When all that it reads is there, the driver is asked ([`crate::Action::StageReady`]) with how many tasks more it starts
-    /// ([`crate::Event::Widen`]). A result stage does not ask.
+    /// When all that it reads is there, the driver is asked ([`crate::Action::StageReady`]) with how many tasks it starts
+    /// ([`crate::Event::Resize`]). A result stage does not ask.
     pub asks: bool,
+    /// Others may see what each attempt does, so a slow task gets no copy.
+    pub has_effects: bool,
     /// Running a task again gives the same rows in the same partitions. When an output of a stage that cannot say so is
     /// lost, whatever has read the old outputs runs again too: half of one run and half of another are wrong rows.
     pub repeatable: bool,

@@ -17,6 +17,7 @@ fn a_job_of_one_task_runs_and_is_released() {
         after: vec![],
         asks: false,
         repeatable: true,
+        has_effects: false,
         near: vec![],
     };
     let job = JobSpec { id: JobId(1), pool: "default".into(), stages: vec![scan], results: vec![StageId(0)] };

@@ -7,13 +7,13 @@
 //! policy [KEY=VALUE…]                begins anew; times in ms; none for no exclusion or speculation
 //! up E on W SLOTS                    lost E REASON | give-back E | worker-lost W REASON
 //! job N [pool=NAME] STAGE… -> RESULT…
-//!     STAGE is ID:TASKS[!][?][^EARLIER,…][@W,…][<INPUT,…]; ! is not repeatable; ? asks how wide it shall be; EARLIER is a stage that must have ended before; W is where a task would like to be, - nowhere; INPUT is a stage, with * a broadcast
+//!     STAGE is ID:TASKS[!][?][+][^EARLIER,…][@W,…][<INPUT,…]; ! is not repeatable; ? asks how wide it shall be; + has effects; EARLIER is a stage that must have ended before; W is where a task would like to be, - nowhere; INPUT is a stage, with * a broadcast
 //! ok ATTEMPT… [bytes=N] [inline] [at=W]    success; `0.*` is all that run of stage 0 now
 //! all STAGE                          success of what runs of a stage, until nothing does
 //! fail | oom | fatal | gone | interrupted | cancelled ATTEMPT [MESSAGE]
 //! fetch ATTEMPT lost ATTEMPT         driver-fetch ATTEMPT
 //! delivered TASK                     release JOB
-//! widen JOB STAGE MORE               pass MS, then tick
+//! resize JOB STAGE TASKS             pass MS, then tick
 //! wake | state | counters | outputs STAGE | attempts TASK | counts ATTEMPT
 //! ```
 //!

@@ -69,6 +69,7 @@ fn stage(id: u32, tasks: u32) -> StageSpec {
         after: Vec::new(),
         asks: false,
         repeatable: true,
+        has_effects: false,
         near: Vec::new(),
     }
 }

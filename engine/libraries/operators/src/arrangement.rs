@@ -16,7 +16,20 @@ pub struct Arrangement {
 pub enum Spread {
     #[default]
     Any,
+    /// As [`Self::Any`], and the user has said nothing about partitions: the target [may choose](Arrangement::rebalance).
+    Free,
+    /// Files are few and large. Rows with equal values here meet in one partition, unless they are too many for one.
+    Rebalanced(Vec<usize>),
     One,
     /// Rows with equal values here meet in one partition.
     By(Vec<usize>),
+}
+
+impl Arrangement {
+    /// For a target whose files each have one value in these columns.
+    pub fn rebalance(&mut self, columns: &[usize]) {
+        if self.spread == Spread::Free {
+            self.spread = Spread::Rebalanced(columns.to_vec());
+        }
+    }
 }

@@ -1,5 +1,6 @@
 //! An attempt has succeeded.
 
+use super::queue::Queue;
 use super::{Ask, At, Job, Made, Reason, Task, TaskState};
 use crate::context::Context;
 use crate::fleet::{Found, WorkerIndex};
@@ -151,7 +152,7 @@ impl Job {
     }
 
     /// The driver's answer to [`Action::StageReady`].
-    pub fn widen(&mut self, cx: &mut Context, stage: StageId, more: u32) {
+    pub fn resize(&mut self, cx: &mut Context, stage: StageId, tasks: u32) {
         let Some(&number) = self.numbers.get(&stage) else { return };
         let stage = &mut self.stages[number];
         if stage.ask != Ask::Now {
@@ -160,13 +161,13 @@ impl Job {
         stage.ask = Ask::No;
         stage.blocked_by -= 1;
         // Of one that nobody needs any more there is nothing to share.
-        if stage.open > 0 && self.is_alive() {
+        if stage.open == stage.task_count() && self.is_alive() {
             let stage = &mut self.stages[number];
-            for task in (stage.task_count()..MAX_TASKS).take(more as usize) {
-                stage.tasks.push(Task::new());
-                stage.open += 1;
-                stage.queue.push(task, None);
-            }
+            // None of them has begun.
+            let tasks = tasks.clamp(1, MAX_TASKS);
+            stage.tasks = (0..tasks).map(|_| Task::new()).collect();
+            stage.open = tasks;
+            stage.queue = Queue::all(tasks);
         }
         self.less_blocked(cx, number);
     }

@@ -14,7 +14,8 @@ impl Job {
         let rules = cx.policy.speculation.as_ref()?;
         let stage = &self.stages[stage];
         let (tasks, done) = (u64::from(stage.task_count()), u64::from(stage.task_count() - stage.open));
-        let enough = done > 0 && done * 100 >= tasks * u64::from(rules.finished_percent_min);
+        let enough =
+            !stage.has_effects && done > 0 && done * 100 >= tasks * u64::from(rules.finished_percent_min);
         enough.then(|| {
             (stage.durations.get().saturating_mul(rules.median_percent) / 100).max(rules.running_min)
         })

@@ -27,6 +27,7 @@ pub(crate) struct Stage {
     pub inputs: Vec<Edge>,
     pub consumers: Vec<Edge>,
     pub repeatable: bool,
+    pub has_effects: bool,
     /// Where each task would like to be for what it reads from outside of the job; empty if nowhere.
     pub near: Vec<Option<WorkerKey>>,
     pub result: bool,
@@ -76,6 +77,7 @@ impl Stage {
             inputs: node.inputs,
             consumers: node.consumers,
             repeatable: node.repeatable,
+            has_effects: node.has_effects,
             near: node.near,
             result: node.result,
             tasks: (0..node.tasks).map(|_| Task::new()).collect(),

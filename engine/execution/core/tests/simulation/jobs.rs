@@ -41,6 +41,7 @@ pub fn any(dice: &mut StdRng, id: JobId) -> JobSpec {
             asks: !last && dice.random_bool(0.3),
             after: after.into_iter().collect(),
             repeatable: !dice.random_bool(unrepeatable),
+            has_effects: false,
             near: near.into_iter().map(|place| (!place.is_empty()).then(|| place.into())).collect(),
         });
     }

@@ -82,6 +82,7 @@ impl Seen {
             "launch: again because of OutputLost",
             "launch: again because of InputLost",
             "launch: again because of InputsReplaced",
+            "narrowed",
             "widened",
             "discard",
             "result read",
@@ -193,15 +194,15 @@ impl World {
             Event::Succeeded { attempt, .. } => Some(attempt.task),
             _ => None,
         };
-        let widened = match &event {
-            Event::Widen { job, stage, .. } => Some((*job, *stage)),
+        let resized = match &event {
+            Event::Resize { job, stage, .. } => Some((*job, *stage)),
             _ => None,
         };
         let actions = self.scheduler.handle(self.now, event);
         if let Some(task) = ended {
             self.note_counted(task);
         }
-        if let Some((job, stage)) = widened {
+        if let Some((job, stage)) = resized {
             self.note_tasks(job, stage);
         }
         for action in &actions {
@@ -249,7 +250,7 @@ impl World {
             }
             Event::FetchFailed { lost, .. } => self.note_lost(*lost),
             Event::Delivered { task } => self.note_delivered(*task),
-            Event::Release { .. } | Event::Widen { .. } | Event::Tick => {}
+            Event::Release { .. } | Event::Resize { .. } | Event::Tick => {}
         }
     }
 
@@ -277,8 +278,8 @@ impl World {
             }
             Action::StageReady { job, stage } => {
                 assert!(self.jobs[job].stage(*stage).asks, "{stage} of {job} does not ask");
-                let (delay, more) = (self.dice.random_range(0..50), self.dice.random_range(0..4));
-                self.post(delay, Event::Widen { job: *job, stage: *stage, more });
+                let (delay, tasks) = (self.dice.random_range(0..50), self.dice.random_range(1..9));
+                self.post(delay, Event::Resize { job: *job, stage: *stage, tasks });
             }
             Action::StageFinished { .. } => {}
             Action::JobFinished { job } => {

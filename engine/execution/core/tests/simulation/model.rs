@@ -145,6 +145,8 @@ impl World {
         {
             if now > known.tasks {
                 self.seen.count("widened");
+            } else if now < known.tasks {
+                self.seen.count("narrowed");
             }
             known.tasks = now;
         }

@@ -122,9 +122,10 @@ impl Teller {
             ["delivered", task] => {
                 self.tell(Event::Delivered { task: parse::attempt(&format!("{task}#0")).task });
             }
-            ["widen", job, stage, more] => {
-                let (stage, more) = (StageId(stage.parse().expect("a stage")), more.parse().expect("tasks"));
-                self.tell(Event::Widen { job: parse::job_id(job), stage, more });
+            ["resize", job, stage, tasks] => {
+                let stage = StageId(stage.parse().expect("a stage"));
+                let tasks = tasks.parse().expect("tasks");
+                self.tell(Event::Resize { job: parse::job_id(job), stage, tasks });
             }
             ["release", job] => self.tell(Event::Release { job: parse::job_id(job) }),
             ["pass", ms] => {

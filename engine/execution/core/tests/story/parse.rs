@@ -54,10 +54,11 @@ fn stage(text: &str) -> StageSpec {
     StageSpec {
         id: StageId(id.parse().expect("a stage")),
         asks: tasks.contains('?'),
-        tasks: tasks.trim_end_matches(['!', '?']).parse().expect("how many tasks"),
+        tasks: tasks.trim_end_matches(['!', '?', '+']).parse().expect("how many tasks"),
         inputs: inputs.split(',').filter(|input| !input.is_empty()).map(input).collect(),
         after: after.map(|stage| StageId(stage.parse().expect("a stage"))).collect(),
         repeatable: !tasks.contains('!'),
+        has_effects: tasks.contains('+'),
         near: near.map(|place| (place != "-").then(|| place.into())).collect(),
     }
 }

@@ -118,7 +118,8 @@ impl FileWrite<'_> {
                 (CommitProtocol::Directory(target), wants_one)
             }
         };
-        let spread = if is_one_task { Spread::One } else { Spread::Any };
+        let partition_columns = self.partition_by.iter().filter_map(|name| self.schema.index_of(name).ok());
+        let spread = if is_one_task { Spread::One } else { Spread::Rebalanced(partition_columns.collect()) };
         Ok(WritePlan {
             schema: Arc::clone(self.schema),
             writer: Arc::new(SinkWriter { file_type: self.file_type, options: self.options, layout }),

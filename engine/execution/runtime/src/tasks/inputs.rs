@@ -12,7 +12,8 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use datafusion_distributed::{
     ChannelResolver, CoordinatorToWorkerMsg, ExecuteTaskRequest, GetWorkerInfoRequest, GetWorkerInfoResponse,
-    NetworkBoundaryExt, NetworkCoalesceExec, SetPlanRequest, Stage, WorkerChannel, WorkerToCoordinatorMsg,
+    NetworkBoundaryExt, NetworkBroadcastExec, NetworkCoalesceExec, SetPlanRequest, Stage, WorkerChannel,
+    WorkerToCoordinatorMsg,
 };
 use firesteel_common::shuffle::OutputId;
 use firesteel_proto::v1;
@@ -27,6 +28,10 @@ use url::Url;
 const ALL_PRODUCERS: &str = "f://all";
 /// A partition is read by at least so many streams, so that some fetch while another's rows are worked on.
 const STREAMS_MIN: usize = 4;
+
+/// Operators that give all rows of their input, unchanged.
+const HANDING_ON: [&str; 5] =
+    ["CarrierExec", "CoalescePartitionsExec", "CooperativeExec", "KnownExec", "UnsureExec"];
 
 type Batches = BoxStream<'static, Result<RecordBatch>>;
 
@@ -93,75 +98,100 @@ impl TaskInputs {
             .get(&stage)
             .filter(|input| task < input.producers as usize)
             .ok_or_else(not_an_input)?;
-        let partition = match input.broadcast_partitions {
-            0 => partition,
-            count => partition % count as usize,
-        };
-        // Of other partitions the driver has said nothing, which does not mean that they are empty.
-        let bit = partition.checked_sub(input.first_partition as usize);
-        let bit = bit.filter(|bit| *bit < input.partitions as usize).ok_or_else(not_an_input)?;
-        let has_rows = |output: &&v1::InputOutput| {
-            output.has_rows.get(bit / 8).is_some_and(|byte| byte >> (bit % 8) & 1 == 1)
-        };
-
+        let stored = stored_partitions(input, partition).ok_or_else(not_an_input)?;
         if self.reads_all_producers {
-            return Ok(self.in_any_order(
-                input.stage,
-                input.outputs.iter().filter(has_rows),
-                partition,
-                partitions,
-            ));
+            let blocks = input.outputs.iter().flat_map(|output| blocks_with_rows(input, output, &stored));
+            return Ok(self.in_any_order(input.stage, blocks, partitions));
         }
         let first = input.outputs.partition_point(|output| (output.of as usize) < task);
         let shares = input.outputs[first..].iter().take_while(|output| output.of as usize == task);
         let streams = shares
-            .filter(has_rows)
-            .map(|output| self.open(input.stage, &[output], partition, input.outputs.len()));
+            .flat_map(|output| blocks_with_rows(input, output, &stored))
+            .map(|block| self.open(input.stage, &[block], input.outputs.len()));
         Ok(stream::iter(streams.collect::<Vec<_>>()).flatten().boxed())
     }
 
     fn in_any_order<'a>(
         &self,
         stage: u32,
-        outputs: impl Iterator<Item = &'a v1::InputOutput>,
-        partition: usize,
+        blocks: impl Iterator<Item = InputBlock<'a>>,
         partitions: usize,
     ) -> Batches {
-        let (inline, in_files): (Vec<_>, Vec<_>) = outputs.partition(|output| output.is_inline);
-        let mut by_worker = BTreeMap::<u32, Vec<&v1::InputOutput>>::new();
-        for output in in_files {
-            by_worker.entry(output.location).or_default().push(output);
+        let (inline, in_files): (Vec<_>, Vec<_>) = blocks.partition(|block| block.output.is_inline);
+        let mut by_worker = BTreeMap::<u32, Vec<InputBlock>>::new();
+        for block in in_files {
+            by_worker.entry(block.output.location).or_default().push(block);
         }
 
         let streams_per_worker = STREAMS_MIN.div_ceil(by_worker.len().max(1));
         let inputs = streams_per_worker * by_worker.len() * partitions;
         let groups =
-            by_worker.values().flat_map(|outputs| outputs.chunks(outputs.len().div_ceil(streams_per_worker)));
-        stream::select_all(
-            groups.chain(inline.chunks(1)).map(|outputs| self.open(stage, outputs, partition, inputs)),
-        )
-        .boxed()
+            by_worker.values().flat_map(|blocks| blocks.chunks(blocks.len().div_ceil(streams_per_worker)));
+        stream::select_all(groups.chain(inline.chunks(1)).map(|blocks| self.open(stage, blocks, inputs)))
+            .boxed()
     }
 
-    /// `outputs` are on one worker, or one that is inline.
-    fn open(&self, stage: u32, outputs: &[&v1::InputOutput], partition: usize, inputs: usize) -> Batches {
-        let source = match outputs.first() {
-            Some(output) if output.is_inline => {
-                let part = output.inline.iter().find(|part| part.partition as usize == partition);
+    /// `blocks` are on one worker, or one that is inline.
+    fn open(&self, stage: u32, blocks: &[InputBlock], inputs: usize) -> Batches {
+        let source = match blocks.first() {
+            Some(InputBlock { output, partition }) if output.is_inline => {
+                let part = output.inline.iter().find(|part| part.partition as usize == *partition);
                 Some(Source::Inline(part.map(|part| part.bytes.clone().into()).unwrap_or_default()))
             }
-            output => output.and_then(|output| self.locations.get(output.location as usize)).cloned(),
+            block => block.and_then(|block| self.locations.get(block.output.location as usize)).cloned(),
         };
         // Without a location it is lost, which is found out when it is read.
         let source =
             source.unwrap_or(Source::Worker { worker: String::new(), address: String::new(), dir: None });
 
-        let block = |output: &&v1::InputOutput| Block {
+        let block = |&InputBlock { output, partition }: &InputBlock| Block {
             output: OutputId { query: self.query, stage, task: output.task, attempt: output.attempt },
             partition,
         };
-        self.reader.read_blocks(outputs.iter().map(block).collect(), source, inputs)
+        self.reader.read_blocks(blocks.iter().map(block).collect(), source, inputs)
     }
+
+    /// Equal for all tasks that get the same rows from this part of their fragments; `None` unless it only reads a broadcast.
+    pub fn broadcast_name(&self, mut part: &Arc<dyn ExecutionPlan>) -> Option<String> {
+        while !part.is::<NetworkBroadcastExec>() {
+            let hands_on = HANDING_ON.contains(&part.name()) && part.fetch().is_none();
+            part = part.children().first().copied().filter(|_| hands_on)?;
+        }
+        let input = self.stages.get(&part.as_network_boundary()?.input_stage().num())?;
+        // Another attempt of a producer may have other rows.
+        let attempts = Vec::from_iter(input.outputs.iter().map(|output| (output.task, output.attempt)));
+        Some(format!("{:032x}/{} {attempts:?}", self.query, input.stage))
+    }
+}
+
+#[derive(Clone, Copy)]
+struct InputBlock<'a> {
+    output: &'a v1::InputOutput,
+    partition: usize,
+}
+
+/// The partitions of the outputs whose rows the fragment gets as this one. `None` for one of which the driver has said nothing: that does
+/// not mean that it is empty.
+fn stored_partitions(input: &v1::StageInput, asked: usize) -> Option<Vec<usize>> {
+    let told = input.first_partition as usize..(input.first_partition + input.partitions) as usize;
+    if let Some(v1::Regrouping { planned, used }) = input.regrouping {
+        let stream = asked.checked_rem(planned as usize)?;
+        return Some(told.filter(|partition| partition.checked_rem(used as usize) == Some(stream)).collect());
+    }
+    let partition = asked.checked_rem(input.broadcast_partitions as usize).unwrap_or(asked);
+    told.contains(&partition).then(|| vec![partition])
+}
+
+fn blocks_with_rows<'a>(
+    input: &v1::StageInput,
+    output: &'a v1::InputOutput,
+    partitions: &[usize],
+) -> impl Iterator<Item = InputBlock<'a>> {
+    let has_rows = |partition: &&usize| {
+        let bit = **partition - input.first_partition as usize;
+        output.has_rows.get(bit / 8).is_some_and(|byte| byte >> (bit % 8) & 1 == 1)
+    };
+    partitions.iter().filter(has_rows).map(move |&partition| InputBlock { output, partition })
 }
 
 #[async_trait::async_trait]

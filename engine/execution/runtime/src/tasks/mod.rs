@@ -5,6 +5,7 @@
 
 mod compact;
 mod failure;
+mod file_waits;
 mod head;
 mod inputs;
 mod metrics;

@@ -6,7 +6,7 @@ use crate::memory::free_ended;
 use crate::metering::Meters;
 use crate::plans::tuned::with_bounded_memory;
 use crate::session::{self, option_header};
-use crate::settings::Settings;
+use crate::settings::{Rule, Settings, is_on};
 use crate::shuffle::{OutputDirectory, OutputReader, OutputWriter};
 use crate::tasks::compact::compact_scans;
 use crate::tasks::failure::classify;
@@ -32,6 +32,7 @@ use firesteel_operators::AccumulatorUpdates;
 use firesteel_proto::v1;
 use firesteel_sources::write::into_attempt;
 use firesteel_tuned::bounded::with_counted_repartitioning;
+use firesteel_tuned::join::{BroadcastCache, TaskBroadcasts};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -50,6 +51,7 @@ pub struct TaskRunner {
     directory: Arc<OutputDirectory>,
     reader: OutputReader,
     cached: Arc<CachedReader>,
+    broadcasts: BroadcastCache,
     filters: FilterHub,
     pub(super) meters: Meters,
     /// Who runs the tasks of pipelined queries here.
@@ -81,6 +83,7 @@ impl TaskRunner {
             directory: Arc::new(OutputDirectory::new(&launch.shuffle, &launch.executor)),
             reader: OutputReader::new(launch.executor.application.clone(), channels, Some(here)),
             cached,
+            broadcasts: BroadcastCache::default(),
             filters,
             meters,
             pipelined,
@@ -145,7 +148,11 @@ impl TaskRunner {
         };
         let (keys, updates) = (Arc::new(TaskKeys::default()), Arc::new(AccumulatorUpdates::default()));
         let found = (Arc::clone(&keys), Arc::clone(&updates));
-        let context = Arc::new(task_context(&session, &output, position, inputs, found, request.frugal));
+        // A task that is measured, or has little memory, reads for itself.
+        let broadcasts =
+            (!request.collect_metrics && !request.frugal).then(|| self.broadcasts(&inputs, &session));
+        let context =
+            Arc::new(task_context(&session, &output, position, inputs, broadcasts, found, request.frugal));
         let attempt = format!("attempt-{}-{}-{}", output.stage, output.task, output.attempt);
         let fragment = with_producers_as_one(decode(&request.plan, &context)?)?;
         let planned = with_bounded_memory(into_attempt(fragment, &attempt)?)?;
@@ -192,6 +199,15 @@ impl TaskRunner {
             dir: self.directory.path().display().to_string(),
             machine: self.machine.clone(),
         })
+    }
+
+    fn broadcasts(&self, inputs: &TaskInputs, session: &TaskContext) -> TaskBroadcasts {
+        let inputs = inputs.clone();
+        TaskBroadcasts {
+            cache: self.broadcasts.clone(),
+            name_of: Box::new(move |part| inputs.broadcast_name(part)),
+            may_use_words: is_on(Rule::FastJoins, session.session_config().options()),
+        }
     }
 
     /// The session that the driver planned with, as far as it travels.
@@ -256,10 +272,14 @@ fn task_context(
     output: &OutputId,
     position: DistributedTaskContext,
     inputs: TaskInputs,
+    broadcasts: Option<TaskBroadcasts>,
     (keys, updates): (Arc<TaskKeys>, Arc<AccumulatorUpdates>),
     frugal: bool,
 ) -> TaskContext {
-    let config = session.session_config().clone();
+    let mut config = session.session_config().clone();
+    if let Some(broadcasts) = broadcasts {
+        config.set_extension(Arc::new(broadcasts));
+    }
     let rows = config.batch_size();
     let config = config
         .with_batch_size(if frugal { (rows / FRUGAL_BATCH_DIVISOR).max(1) } else { rows })

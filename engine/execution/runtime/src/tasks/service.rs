@@ -2,7 +2,8 @@
 
 use crate::cached::CachedReader;
 use crate::error_text::friendly;
-use crate::panics::Since;
+use crate::panics::{Since, lock};
+use crate::tasks::file_waits::FileWaits;
 use crate::tasks::runner::TaskRunner;
 use datafusion::error::DataFusionError;
 use datafusion::execution::runtime_env::RuntimeEnv;
@@ -12,18 +13,19 @@ use firesteel_sources::codec::from_json;
 use firesteel_sources::directory::{self, Directory};
 use futures::StreamExt;
 use futures::stream::BoxStream;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use tokio::task::JoinHandle;
 use tonic::{Request, Response, Status};
 
 pub struct TaskService {
     runner: Arc<TaskRunner>,
     cached: Arc<CachedReader>,
+    file_waits: Mutex<FileWaits>,
 }
 
 impl TaskService {
     pub fn new(runner: TaskRunner, cached: Arc<CachedReader>) -> Self {
-        Self { runner: Arc::new(runner), cached }
+        Self { runner: Arc::new(runner), cached, file_waits: Mutex::default() }
     }
 }
 
@@ -69,7 +71,8 @@ impl Tasks for TaskService {
     ) -> Result<Response<v1::MeasureResponse>, Status> {
         let v1::MeasureRequest { query, known, is_last } = request.into_inner();
         let tasks = self.runner.meters.measure(run_id(&query)?, &known.into_iter().collect(), is_last);
-        Ok(Response::new(v1::MeasureResponse { tasks }))
+        let file_wait_ms = lock(&self.file_waits).longest().as_millis() as u64;
+        Ok(Response::new(v1::MeasureResponse { tasks, file_wait_ms }))
     }
 
     async fn forget(

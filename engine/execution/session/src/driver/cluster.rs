@@ -59,6 +59,7 @@ pub struct ClusterBackend {
     pub(super) loads: ExecutorLoads,
     pub(super) reader: OutputReader,
     pub(super) writes: Arc<Writes>,
+    pub(super) is_local: bool,
     registry: Arc<Registry>,
 }
 
@@ -96,6 +97,7 @@ impl ClusterBackend {
             channels,
             board,
             view,
+            is_local: attached.local().is_some(),
             registry,
         };
         backend.follow_master();
@@ -402,7 +404,7 @@ impl Backend for ClusterBackend {
         self.board.mode_chosen(job, choice.to_string());
         let run = query.run_staged(&choice, Some(planned), Purpose::Keep).await;
         let outputs = self.with_killings(&killed, run).await?;
-        let kept = self.kept(table, schema, outputs).listed_on(&self.board);
+        let kept = self.kept(table, schema, outputs).cached(&self.board, &self.reach, state.task_ctx());
         let (rows, bytes) = (kept.rows(), kept.bytes());
         Ok(Kept { result: Arc::new(kept), rows, bytes })
     }

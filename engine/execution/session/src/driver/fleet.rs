@@ -1,5 +1,6 @@
 //! The executors of this application as the driver knows them: pure, told by the master and by failed calls.
 
+use firesteel_common::exclusion::{EXCLUSION_SECONDS_MAX, ExclusionReason};
 use firesteel_common::{ExecutorState, Resources};
 use firesteel_runtime::version::BUILD;
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,8 +48,14 @@ const SAME_BUILD: &str = "install the same version on the workers and where you 
 pub const STRAGGLER_PATIENCE: Duration = Duration::from_secs(3);
 
 /// A worker is left out for so long, and for twice as long each further time, up to the maximum.
-const EXCLUSION_FIRST: Duration = Duration::from_secs(120);
-const EXCLUSION_MAX: Duration = Duration::from_secs(3600);
+const EXCLUSION_FIRST: Duration = Duration::from_secs(300);
+const EXCLUSION_MAX: Duration = Duration::from_secs(EXCLUSION_SECONDS_MAX as u64);
+
+#[derive(Debug, Clone, Copy)]
+pub struct Exclusion {
+    pub reason: ExclusionReason,
+    pub time: Duration,
+}
 
 #[derive(Debug)]
 pub struct Fleet {
@@ -61,7 +68,7 @@ pub struct Fleet {
     /// Which build each of those is that have been heard of.
     builds: BTreeMap<u32, String>,
     /// Workers whose executors answer, but are of no use, and why.
-    excluded: BTreeMap<String, &'static str>,
+    excluded: BTreeMap<String, Exclusion>,
     /// For how long each worker was left out last.
     exclusion_times: BTreeMap<String, Duration>,
     had_executors: bool,
@@ -153,7 +160,7 @@ impl Fleet {
     }
 
     /// Returns for how long. `None` if fewer than half of the workers would be left: then the fault is hardly that of single hosts.
-    pub fn exclude(&mut self, worker: &str, reason: &'static str) -> Option<Duration> {
+    pub fn exclude(&mut self, worker: &str, reason: ExclusionReason) -> Option<Duration> {
         let others =
             BTreeSet::from_iter(self.running().map(|e| e.worker.as_str()).filter(|own| *own != worker));
         if self.excludes(worker) || others.len() <= self.excluded.len() {
@@ -162,7 +169,7 @@ impl Fleet {
         let last = self.exclusion_times.get(worker);
         let time = last.map_or(EXCLUSION_FIRST, |last| (*last * 2).min(EXCLUSION_MAX));
         self.exclusion_times.insert(worker.to_owned(), time);
-        self.excluded.insert(worker.to_owned(), reason);
+        self.excluded.insert(worker.to_owned(), Exclusion { reason, time });
         Some(time)
     }
 
@@ -170,13 +177,17 @@ impl Fleet {
         self.excluded.contains_key(worker)
     }
 
+    pub fn exclusions(&self) -> &BTreeMap<String, Exclusion> {
+        &self.excluded
+    }
+
     pub fn readmit(&mut self, worker: &str) {
         self.excluded.remove(worker);
     }
 
     fn note_change(&mut self, before: usize, now: Instant) {
-        // An ailing host is better than none.
-        if self.usable().next().is_none() {
+        // An ailing host is better than none. An application that has given all executors back lacks none.
+        if self.had_executors && self.usable().next().is_none() {
             self.excluded.clear();
         }
         let after = self.running().count();
@@ -216,8 +227,8 @@ impl Fleet {
         let before = self.running().count();
         self.released.extend(numbers);
         self.missed.retain(|number, _| !numbers.contains(number));
-        self.note_change(before, now);
         self.had_executors = self.had_executors && self.live().next().is_some();
+        self.note_change(before, now);
     }
 
     /// Keeps them from being released; `false`, and nothing is pinned, if one has been.
@@ -329,13 +340,6 @@ impl Fleet {
             if self.is_foreign(e.number) {
                 return Some(format!("{}, so it gets no tasks; {SAME_BUILD}", self.foreign(e)));
             }
-            if let Some(reason) = self.excluded.get(&e.worker) {
-                let Executor { number, host, worker, .. } = e;
-                return Some(format!(
-                    "executor {number} on host {host} ({worker}) gets no tasks for some minutes: {reason}; look at firewalls \
-                     between the workers, and at that host's load and disk"
-                ));
-            }
             let since = self.missed.get(&e.number)?;
             (now.saturating_duration_since(*since) >= LOOK_AGAIN).then(|| {
                 let Executor { number, address, .. } = e;
@@ -344,7 +348,17 @@ impl Fleet {
                 )
             })
         };
-        self.live().filter_map(notice).take(NOTICES_MAX).collect()
+        // The executors of an excluded worker are soon given back.
+        let excluded = self.excluded.iter().map(|(worker, Exclusion { reason, time })| {
+            let host = self.executors.iter().find(|e| e.worker == *worker).map_or("", |e| &e.host);
+            let minutes = time.as_secs() / 60;
+            format!(
+                "host {host} ({worker}) gets no tasks for {minutes} minutes: {}; {}",
+                reason.in_words(),
+                reason.hint()
+            )
+        });
+        excluded.chain(self.live().filter_map(notice)).take(NOTICES_MAX).collect()
     }
 
     fn foreign(&self, executor: &Executor) -> String {

@@ -1,13 +1,17 @@
 //! A cached table as the driver knows it: map outputs that stay on the workers, by the name of the run that wrote them.
 
 use crate::driver::jobs::{Command, Jobs, KeptOutput};
+use crate::driver::kept_places::{KeptPlaces, Mover};
 use crate::driver::link::MasterView;
 use crate::driver::progress::{Listed, ProgressBoard};
+use crate::driver::reach::Reach;
 use crate::sql::cache::KeptResult;
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::runtime::SpawnedTask;
 use datafusion::datasource::TableType;
 use datafusion::error::Result;
+use datafusion::execution::TaskContext;
 use datafusion::logical_expr::Expr;
 use datafusion::physical_plan::ExecutionPlan;
 use firesteel_common::ApplicationId;
@@ -15,10 +19,10 @@ use firesteel_common::shuffle::OutputId;
 use firesteel_macros::outline_futures;
 use firesteel_proto::v1;
 use firesteel_proto::v1::shuffle_client::ShuffleClient;
-use firesteel_runtime::cached::{CachedScanExec, Piece, Place, spread_pieces};
+use firesteel_runtime::cached::{CachedScanExec, spread_pieces};
 use firesteel_runtime::transport::ApplicationChannels;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -32,13 +36,13 @@ const PROBES_MAX: usize = 32;
 pub struct KeptOutputs {
     table: String,
     schema: SchemaRef,
-    outputs: Vec<KeptOutput>,
+    places: Arc<KeptPlaces>,
     application: ApplicationId,
     channels: ApplicationChannels,
     view: watch::Receiver<MasterView>,
     jobs: Jobs,
-    listed: Option<Listed>,
-    lost: AtomicBool,
+    listed: Option<Arc<Listed>>,
+    mover: Option<SpawnedTask<()>>,
     /// Where the workers were when a scan was last planned.
     told: Mutex<BTreeMap<String, String>>,
 }
@@ -60,46 +64,58 @@ impl KeptOutputs {
         view: watch::Receiver<MasterView>,
         jobs: Jobs,
     ) -> Self {
-        let (lost, told) = (AtomicBool::new(false), Mutex::default());
         Self {
             table: table.to_owned(),
             schema,
-            outputs,
+            places: Arc::new(KeptPlaces::new(outputs)),
             application,
             channels,
             view,
             jobs,
             listed: None,
-            lost,
-            told,
+            mover: None,
+            told: Mutex::default(),
         }
     }
 
-    /// The pages show the table for as long as it is kept.
-    pub fn listed_on(mut self, board: &ProgressBoard) -> Self {
-        let mut table = v1::CachedTable { name: self.table.clone(), rows: self.rows(), ..Default::default() };
-        for output in &self.outputs {
-            table.partitions += output.partition_bytes.len() as u32;
-            *table.bytes.entry(output.worker.clone()).or_default() +=
-                output.partition_bytes.iter().sum::<u64>();
-        }
-        self.listed = Some(board.cached(table));
+    /// For as long as it is kept, the pages show the table, and it keeps no worker from being drained.
+    pub fn cached(mut self, board: &ProgressBoard, reach: &Reach, context: Arc<TaskContext>) -> Self {
+        let listed = Arc::new(board.cached(v1::CachedTable {
+            name: self.table.clone(),
+            rows: self.rows(),
+            partitions: self.places.outputs().iter().map(|output| output.partition_bytes.len() as u32).sum(),
+            bytes: self.places.bytes_by_worker(),
+            ..Default::default()
+        }));
+        let mover = Mover {
+            table: self.table.clone(),
+            schema: Arc::clone(&self.schema),
+            places: Arc::clone(&self.places),
+            listed: Arc::downgrade(&listed),
+            context,
+            channels: self.channels.clone(),
+            view: self.view.clone(),
+            reach: reach.clone(),
+            jobs: self.jobs.clone(),
+        };
+        self.listed = Some(listed);
+        self.mover = Some(SpawnedTask::spawn(mover.follow_drains()));
         self
     }
 
     pub fn rows(&self) -> u64 {
-        self.outputs.iter().map(|output| output.rows).sum()
+        self.places.outputs().iter().map(|output| output.rows).sum()
     }
 
     pub fn bytes(&self) -> u64 {
-        self.outputs.iter().flat_map(|output| &output.partition_bytes).sum()
+        self.places.bytes_by_worker().values().sum()
     }
 
     /// Where the workers of these outputs are now; those that are gone are missing.
     fn addresses(&self) -> BTreeMap<String, String> {
+        let workers = self.places.workers().into_iter();
         let view = self.view.borrow();
-        let workers = self.outputs.iter().map(|output| &output.worker);
-        workers.filter_map(|worker| Some((worker.clone(), view.hosts.get(worker)?.clone()))).collect()
+        workers.filter_map(|worker| Some((worker.clone(), view.hosts.get(&worker)?.clone()))).collect()
     }
 
     /// Whether its worker says that it has it.
@@ -124,7 +140,7 @@ impl KeptOutputs {
 
 impl Drop for KeptOutputs {
     fn drop(&mut self) {
-        if let Some(output) = self.outputs.first() {
+        if let Some(output) = self.places.outputs().first() {
             self.jobs.send(Command::Forget { query: output.output.query });
         }
     }
@@ -148,26 +164,9 @@ impl TableProvider for KeptOutputs {
         _filters: &[Expr],
         _limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let addresses = self.addresses();
-        let (mut places, mut pieces): (Vec<Place>, Vec<Piece>) = (Vec::new(), Vec::new());
-        for kept in &self.outputs {
-            let place = places.iter().position(|place| place.worker == kept.worker).unwrap_or_else(|| {
-                places.push(Place {
-                    worker: kept.worker.clone(),
-                    // Without one, whoever reads from it finds it lost.
-                    address: addresses.get(&kept.worker).cloned().unwrap_or_default(),
-                    dir: kept.dir.clone(),
-                    machine: kept.machine.clone(),
-                });
-                places.len() - 1
-            });
-            for (partition, &bytes) in (0..).zip(&kept.partition_bytes) {
-                if bytes > 0 {
-                    pieces.push(Piece { output: kept.output.clone(), partition, place, bytes });
-                }
-            }
-        }
-        *self.told.lock().unwrap_or_else(PoisonError::into_inner) = addresses;
+        let hosts = self.view.borrow().hosts.clone();
+        let (pieces, places) = self.places.for_scan(&hosts);
+        *self.told.lock().unwrap_or_else(PoisonError::into_inner) = self.addresses();
         let partitions = state.config().target_partitions().min(pieces.len()).max(1);
         let columns = match projection {
             Some(columns) => columns.clone(),
@@ -175,7 +174,7 @@ impl TableProvider for KeptOutputs {
         };
         let partitions = spread_pieces(pieces, partitions);
         let (table, schema) = (self.table.clone(), Arc::clone(&self.schema));
-        let scan = CachedScanExec::try_new(table, schema, columns, partitions, Arc::new(places))?;
+        let scan = CachedScanExec::try_new(table, schema, columns, partitions, places)?;
         Ok(Arc::new(scan.with_rows(self.rows())))
     }
 }
@@ -185,28 +184,30 @@ impl TableProvider for KeptOutputs {
 impl KeptResult for KeptOutputs {
     fn is_lost(&self) -> bool {
         // The master has given a worker up: its outputs count as lost, as those of running jobs do.
-        let addresses = self.addresses();
-        self.lost.load(Ordering::Relaxed)
-            || self.outputs.iter().any(|output| !addresses.contains_key(&output.worker))
+        let workers = self.places.workers();
+        let view = self.view.borrow();
+        self.places.is_lost.load(Ordering::Relaxed)
+            || workers.iter().any(|worker| !view.hosts.contains_key(worker))
     }
 
     async fn look_after(&self, failure: &str) -> bool {
         // Who could not read an output names it, also in a text that has lost its type. The file may be there and damaged.
-        let ours = self.outputs.first().map(|kept| format!("map output {:032x}/", kept.output.query));
+        let all = self.places.outputs();
+        let ours = all.first().map(|kept| format!("map output {:032x}/", kept.output.query));
         if ours.is_some_and(|ours| failure.contains(&ours)) {
             tracing::warn!("cached table {} is lost: {failure}", self.table);
-            self.lost.store(true, Ordering::Relaxed);
+            self.places.is_lost.store(true, Ordering::Relaxed);
             return true;
         }
         let addresses = self.addresses();
         let moved = addresses != *self.told.lock().unwrap_or_else(PoisonError::into_inner);
         addresses.values().for_each(|address| self.channels.forget(address));
-        for outputs in self.outputs.chunks(PROBES_MAX) {
+        for outputs in all.chunks(PROBES_MAX) {
             let looks = outputs.iter().map(|kept| self.is_there(&kept.output, addresses.get(&kept.worker)));
             let there = futures::future::join_all(looks).await;
             if let Some((missing, _)) = outputs.iter().zip(there).find(|(_, there)| !there) {
                 tracing::warn!("cached table {} is lost with its output {}", self.table, missing.output);
-                self.lost.store(true, Ordering::Relaxed);
+                self.places.is_lost.store(true, Ordering::Relaxed);
                 return true;
             }
         }

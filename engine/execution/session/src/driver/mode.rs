@@ -10,7 +10,7 @@ use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use firesteel_proto::v1::task_failure::Kind;
 use firesteel_runtime::error_text::KEPT_WAITING;
-use firesteel_runtime::plans::scan::{files, split_scan};
+use firesteel_runtime::plans::scan::{FILES_PER_TASK, file_count, files, split_scan};
 use firesteel_runtime::settings::Mode;
 use firesteel_runtime::shuffle::find_shuffle_error;
 use firesteel_runtime::tasks::classify;
@@ -30,10 +30,15 @@ const MANY_KEYS: usize = 5;
 const BYTES_PER_CORE_SECOND: u64 = 50 << 20;
 /// A query that runs longer than this is worth writing its exchanges to disk: losing an executor would cost more.
 const LONG_SECONDS: u64 = 60;
+const PIPELINED_FILES_MAX: usize = 10 * FILES_PER_TASK;
 /// A UDF over less input than this is not worth a task of its own.
 const UDF_BYTES_MIN: u64 = 1 << 20;
 /// With one task for each slot, a preempted executor would lose all that it has done.
 const SHORT_TASK_WAVES: u64 = 4;
+/// A larger task would take minutes, which a lost executor costs again.
+const SCAN_TASK_BYTES_MAX: u64 = 1 << 30;
+/// The driver holds a fragment for each.
+const SCAN_TASKS_MAX: u64 = 100_000;
 
 /// How a query will run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -115,6 +120,15 @@ impl Choice {
         Self::new(Mode::Staged, "large lists travel in files alone")
     }
 
+    /// A pipelined query would keep all its executors to its end.
+    pub fn for_sharing() -> Self {
+        Self::new(Mode::Staged, "auto: executors may have to be given back to others")
+    }
+
+    pub fn for_sized_write() -> Self {
+        Self::new(Mode::Staged, "auto: writers are chosen by the bytes that they get")
+    }
+
     pub fn for_shared_rows() -> Self {
         Self::new(Mode::Staged, "rows that the query reads several times stay in files")
     }
@@ -141,6 +155,10 @@ impl Choice {
                     memory >> 20
                 ),
             ),
+            // All their names would be on the way at once.
+            _ if files.count > PIPELINED_FILES_MAX => {
+                Self::new(Mode::Staged, format!("auto: {} files", files.count))
+            }
             _ if seconds > LONG_SECONDS => {
                 Self::new(Mode::Staged, format!("auto: {mib} MiB of files will take long, about {seconds} s"))
             }
@@ -185,6 +203,7 @@ pub struct Files {
     pub scanned: u64,
     /// What has to be in memory at once when all stages run together: see [`held_bytes`].
     pub held: u64,
+    pub count: usize,
 }
 
 impl Files {
@@ -200,10 +219,16 @@ impl Files {
             slots,
             most,
         )
+        .min(most.max(slots))
     }
 
     pub fn of(plan: &Arc<dyn ExecutionPlan>) -> Result<Self> {
-        Ok(Self { scanned: scanned_bytes(plan)?, held: held_bytes(plan)? })
+        let mut count = 0;
+        plan.apply(|node| {
+            count += file_count(node);
+            Ok(TreeNodeRecursion::Continue)
+        })?;
+        Ok(Self { scanned: scanned_bytes(plan)?, held: held_bytes(plan)?, count })
     }
 }
 
@@ -272,7 +297,8 @@ pub fn stage_tasks(scanned_bytes: u64, task_bytes: u64, slots: usize, most: usiz
     let slots = slots.max(1);
     let wanted = usize::try_from(scanned_bytes.div_ceil(task_bytes.max(1))).unwrap_or(usize::MAX);
     let waves = wanted.div_ceil(slots).saturating_mul(slots);
-    waves.clamp(slots, most.max(slots))
+    let needed = scanned_bytes.div_ceil(task_bytes.max(SCAN_TASK_BYTES_MAX)).min(SCAN_TASKS_MAX) as usize;
+    waves.clamp(slots, most.max(slots).max(needed))
 }
 
 /// How [`firesteel_runtime::shuffle::ShuffleError::Lost`] begins.

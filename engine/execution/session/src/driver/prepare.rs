@@ -5,8 +5,10 @@ use crate::driver::fleet::Executor;
 use crate::driver::jobs::{Graph, Purpose, graph};
 use crate::driver::mode::{self, Choice};
 use crate::driver::planning::{PIPELINED_SCAN_BYTES, Planned};
+use crate::driver::regrouping::{has_sized_write, without_rebalancing};
 use crate::driver::stages::{
-    StageShape, keep_results_on_executors, keep_work_off_the_driver, merge_within_tasks, show_plan, stages,
+    StageShape, collect_commit_messages, keep_results_on_executors, keep_work_off_the_driver,
+    merge_within_tasks, show_plan, stages,
 };
 use crate::session::{operator_bytes, option_header, settings_of};
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
@@ -116,7 +118,12 @@ pub fn choose(
         (Room::on(executors).slots, settings.allocation.filter(|rules| executors.len() < rules.max as usize));
     let risk =
         mode::Risk { has_udfs: mode::has_udfs(&planned.plan)?, is_preemptible, executors: executors.len() };
+    let has_grown =
+        settings.allocation.is_some_and(|rules| executors.len() > rules.initial.max(rules.min) as usize);
+    let has_sized_write = has_sized_write(&planned.plan)?;
     let staged = Choice::for_risk(risk, files)
+        .or_else(|| has_sized_write.then(Choice::for_sized_write))
+        .or_else(|| has_grown.then(Choice::for_sharing))
         .or_else(|| Choice::for_growth(files, slots, may_grow?.backlog_timeout))
         .filter(|_| settings.mode == Mode::Auto);
     Ok(staged.unwrap_or_else(|| Choice::of(settings.mode, files, slots, memory)))
@@ -144,7 +151,13 @@ pub async fn prepare(
     if purpose == Purpose::Measure {
         state.config_mut().set_distributed_metrics_collection(true)?;
     }
+    let sizes_stages = by_stage && purpose != Purpose::Measure;
+    let mut planned = planned.clone();
+    if !sizes_stages && mode::scanned_bytes(&planned.plan)? > settings.task_bytes as u64 {
+        planned.plan = without_rebalancing(planned.plan)?;
+    }
     let plan = planned.spread(&mut state, tasks).await?;
+    let plan = if sizes_stages { collect_commit_messages(plan)? } else { plan };
     let write =
         planned.commit.clone().map(|protocol| protocol.new_run().map(|run| (protocol, run))).transpose()?;
     let plan = match &write {
@@ -170,10 +183,12 @@ pub async fn prepare(
         false => (plan, Vec::new()),
     };
     let plan = if is_on(Rule::FastWindows) { with_group_limits(plan)? } else { plan };
-    let mut graph = graph(&plan)?;
+    let mut graph = graph(&plan, write.as_ref().is_some_and(|(_, run)| run.directory.is_some()))?;
     graph.filter(&scope, &filters);
     // A task that is measured reports once what its operators did.
-    if settings.skew_factor == 0.0 || purpose == Purpose::Measure {
+    if purpose == Purpose::Measure {
+        graph.keep_as_planned();
+    } else if settings.skew_factor == 0.0 {
         graph.keep_whole();
     }
     let stages = stages(&plan)?;
@@ -258,6 +273,7 @@ fn stage_tasks(
     });
     let task_bytes = partition_bytes.saturating_mul(partitions) as u64;
     let scans = mode::stage_tasks(scanned, task_bytes, slots, settings.stage_tasks_max);
+    let scans = scans.max(files.count.div_ceil(scan::FILES_PER_TASK).min(settings.stage_tasks_max));
     Ok(scans.max(files.shuffle_tasks(partitions, slots, readers.min(settings.stage_tasks_max))))
 }
 

@@ -59,6 +59,17 @@ pub struct Listed {
     id: u32,
 }
 
+impl Listed {
+    /// `bytes` are by worker.
+    pub fn lies_on(&self, bytes: BTreeMap<String, u64>) {
+        self.board.change(|p| {
+            if let Some(table) = p.cached.iter_mut().find(|table| table.id == self.id) {
+                table.bytes = bytes;
+            }
+        });
+    }
+}
+
 impl Drop for Listed {
     fn drop(&mut self) {
         self.board.change(|p| p.cached.retain(|table| table.id != self.id));
@@ -453,6 +464,13 @@ impl ProgressBoard {
 
     pub fn notices(&self) -> Vec<String> {
         firesteel_runtime::panics::lock(&self.noticed).clone()
+    }
+
+    /// By stage.
+    pub fn task_counts(&self, id: u32) -> BTreeMap<u32, u32> {
+        let progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
+        let stages = progress.jobs.iter().filter(|job| job.id == id).flat_map(|job| &job.stages);
+        stages.map(|stage| (stage.id, stage.task_count)).collect()
     }
 
     pub fn rows_so_far(&self, id: u32, rows: u64) {

@@ -7,6 +7,7 @@ use crate::driver::progress::ProgressBoard;
 use crate::error::RunError;
 use datafusion_distributed::GetWorkerInfoRequest;
 use datafusion_distributed::grpc::create_worker_client;
+use firesteel_common::exclusion::ExclusionReason;
 use firesteel_runtime::transport::ApplicationChannels;
 use futures::future::join_all;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -147,9 +148,9 @@ impl Reach {
     }
 
     /// The worker's executors get no tasks for a while; `false` if the application cannot do without them.
-    pub fn exclude(&self, worker: &str, reason: &'static str) -> bool {
+    pub fn exclude(&self, worker: &str, reason: ExclusionReason) -> bool {
         let Some(time) = self.fleet().exclude(worker, reason) else { return false };
-        tracing::warn!("worker {worker} is excluded for {} s: {reason}", time.as_secs());
+        tracing::warn!("worker {worker} is excluded for {} s: {}", time.as_secs(), reason.in_words());
         self.0.changed.notify_one();
 
         let shared = Arc::downgrade(&self.0);

@@ -4,6 +4,7 @@ use crate::driver::cluster::ClusterBackend;
 use crate::driver::commit::RunCommit;
 use crate::driver::filters::FilterExchange;
 use crate::driver::fleet::Executor;
+use crate::driver::held_rows::{HeldRows, IN_MEMORY_BYTES};
 use crate::driver::jobs::{Command, KeptOutput, Purpose, StagedQuery, VirtualUrls};
 use crate::driver::metering::Metering;
 use crate::driver::mode::{self, Choice};
@@ -18,6 +19,7 @@ use datafusion::execution::{SessionState, TaskContext};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use datafusion_distributed::{DistributedExt, RouteTasksEvent};
+use firesteel_common::exclusion::ExclusionReason;
 use firesteel_engine_core::{JobError, JobErrorKind};
 use firesteel_runtime::error_text::friendly;
 use firesteel_runtime::find_error::find_error;
@@ -32,8 +34,6 @@ use std::future::ready;
 use std::sync::Arc;
 
 pub(super) const NO_ANSWER: &str = "an executor did not answer when its query was about to start";
-
-const LAGS: &str = "it is far slower than the other hosts";
 
 /// A query that is to run, and who takes its rows.
 #[derive(Clone, Copy)]
@@ -77,18 +77,20 @@ impl Query<'_> {
             cluster.board.stages_planned(self.job, &run.shown(), &run.stages, restarts);
             let routes = cluster.use_executors(&mut run, self.job, &executors)?;
             let metering = Metering::new(cluster, self.job, &run);
-            let attempt = async { Some(self.execute(&run, ready(Ok(()))).await) };
+            let attempt = async { Ok(self.execute(&run, ready(Ok(()))).await) };
             // Every stage waits for the slowest host, so the query is better off beginning again without it.
-            let give_up = |worker: &str| {
+            let give_up = |worker: &str, reason: ExclusionReason| {
                 let may_restart = !self.outputs.have_begun() && restarts < self.settings.max_restarts;
-                (may_restart && routes.uses(worker) && cluster.reach.exclude(worker, LAGS)).then_some(None)
+                (may_restart && routes.uses(worker) && cluster.reach.exclude(worker, reason))
+                    .then_some(Err(reason))
             };
             let error = match metering.during(attempt, give_up).await {
-                Some(Ok(messages)) => return self.commit(write, messages).await,
-                Some(Err(error)) => error,
-                None => {
+                Ok(Ok(messages)) => return self.commit(write, messages).await,
+                Ok(Err(error)) => error,
+                Err(reason) => {
                     write.abort().await;
-                    restarts = self.restart(restarts, "one host is far slower than the others".to_owned())?;
+                    restarts =
+                        self.restart(restarts, format!("a host is left out, because {}", reason.in_words()))?;
                     continue;
                 }
             };
@@ -141,9 +143,13 @@ impl Query<'_> {
             let _ends_with_us = stages.guard();
             let metering = Metering::new(cluster, self.job, &run);
             let attempt = self.execute(&run, stages.belongs_together());
+            // Here only that host's tasks run again.
+            let leave_out = |worker: &str, reason| {
+                cluster.reach.exclude(worker, reason);
+                None
+            };
             let outcome = tokio::select! {
-                // Here a slow host's tasks get copies elsewhere.
-                outcome = metering.during(attempt, |_| None) => outcome,
+                outcome = metering.during(attempt, leave_out) => outcome,
                 starved = cluster.reach.starved() => Err(starved),
             };
             let error = match outcome {
@@ -229,22 +235,29 @@ impl Query<'_> {
     ) -> Result<(), RunError> {
         let panics = Since::now();
         let schema = plan.schema();
-        let mut batches = execute_stream(plan, context)?;
-        let (mut held, mut held_bytes, mut rows): (Vec<RecordBatch>, u64, u64) = (Vec::new(), 0, 0);
-        let emit = async |held: &mut Vec<RecordBatch>| {
+        // In local mode there is no executor that could be lost by itself.
+        let bytes_max = self.settings.result_buffer_bytes.min(if self.cluster.is_local {
+            IN_MEMORY_BYTES
+        } else {
+            u64::MAX
+        });
+        let mut held = HeldRows::new(context.runtime_env(), bytes_max);
+        let emit = async |held: &mut HeldRows| {
             if !self.outputs.have_begun() {
                 self.outputs.send(Output::Schema(Arc::clone(&schema))).await?;
             }
-            for batch in held.drain(..) {
+            let mut batches = held.release();
+            while let Some(batch) = batches.try_next().await? {
                 self.outputs.send(Output::Batch(batch)).await?;
             }
             Ok::<(), RunError>(())
         };
+
+        let mut batches = execute_stream(plan, context)?;
+        let mut rows = 0;
         while let Some(batch) = batches.try_next().await? {
             rows += batch.num_rows() as u64;
-            held_bytes += batch.get_array_memory_size() as u64;
-            held.push(batch);
-            if self.outputs.have_begun() || held_bytes > self.settings.result_buffer_bytes {
+            if !held.push(batch) || self.outputs.have_begun() {
                 emit(&mut held).await?;
                 self.cluster.board.rows_so_far(self.job, rows);
             }

@@ -4,7 +4,9 @@
 //! scan, join, sort or aggregate: a head that does more than merge or limit streams becomes a stage of one task, and a
 //! plan without any stage becomes one task as a whole. Only plans over the session's own metadata stay local.
 
+use crate::driver::jobs::Regrouping;
 use crate::driver::metering::outline::{Step, outline};
+use crate::driver::regrouping::regrouping;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
@@ -47,6 +49,17 @@ pub fn keep_work_off_the_driver(
         return ship_whole(head, collect_metrics);
     }
     ship_whole(plan, collect_metrics)
+}
+
+/// Has one task collect the commit messages of writers that will be sized: the driver reads a fixed number of results.
+pub fn collect_commit_messages(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    let head = plan.children().first().filter(|_| plan.is::<DistributedExec>()).map(|head| Arc::clone(head));
+    let last = head.as_ref().and_then(without_merges).and_then(|boundary| boundary.as_network_boundary());
+    let is_sized = last.is_some_and(|last| match last.input_stage() {
+        Stage::Local(stage) => matches!(regrouping(&stage.plan), Some(Regrouping::Writers(_))),
+        Stage::Remote(_) => false,
+    });
+    head.filter(|_| is_sized).map_or(Ok(plan), |head| ship_whole(head, false))
 }
 
 /// Where sorted rows of several tasks are merged, lets each task merge its own partitions before.

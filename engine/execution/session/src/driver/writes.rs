@@ -7,6 +7,7 @@ use crate::error::RunError;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion_distributed::grpc::BoxCloneSyncChannel;
+use firesteel_common::exclusion::ExclusionReason;
 use firesteel_proto::v1;
 use firesteel_proto::v1::tasks_client::TasksClient;
 use firesteel_runtime::transport::ApplicationChannels;
@@ -47,6 +48,8 @@ const COMMIT_TRIES: u32 = 10;
 const RENEWAL: Duration = Duration::from_secs(3600);
 /// An executor that does not answer must not delay the error that says so.
 const ABORT_UPLOADS_TIMEOUT: Duration = Duration::from_secs(2);
+/// A host that takes longer for a marker file has a hung mount.
+const MARKER_TIMEOUT: Duration = Duration::from_secs(30);
 const DROP_POLL: Duration = Duration::from_millis(10);
 
 /// A write whose own files have not been deleted yet.
@@ -300,6 +303,17 @@ impl ExecutorSteps {
         let _ = tokio::time::timeout(ABORT_UPLOADS_TIMEOUT, join_all(aborts)).await;
     }
 
+    /// For a step that touches one small file. It never returns where the application cannot do without that host.
+    async fn exclude_when_stuck(&self, executor: &Executor) {
+        loop {
+            tokio::time::sleep(MARKER_TIMEOUT).await;
+            let is_excluded = self.reach.fleet().excludes(&executor.worker);
+            if is_excluded || self.reach.exclude(&executor.worker, ExclusionReason::Stuck) {
+                return;
+            }
+        }
+    }
+
     /// Whether the executor sees the directory, and so has taken the step. `None` if it does not answer.
     async fn ask(
         &self,
@@ -315,7 +329,10 @@ impl ExecutorSteps {
             Step::Prepare | Step::Renew => {
                 let request =
                     v1::PrepareWriteRequest { directories, is_first: matches!(step, Step::Prepare) };
-                tasks.prepare_write(request).await.map(|answer| answer.into_inner().unseen)
+                tokio::select! {
+                    answer = tasks.prepare_write(request) => answer.map(|answer| answer.into_inner().unseen),
+                    () = self.exclude_when_stuck(executor) => return Ok(None),
+                }
             }
             Step::Commit(_) | Step::Abandon => {
                 let mut request = v1::FinishWriteRequest { directories, ..Default::default() };

@@ -42,6 +42,7 @@ pub struct WriteExec {
 pub(super) struct Requirements {
     pub distribution: Distribution,
     pub ordering: Option<LexOrdering>,
+    pub is_rebalanced: bool,
 }
 
 /// Left out, so that an operator looks the same before and after it is sent.
@@ -70,9 +71,17 @@ impl WriteExec {
         is_sorted: bool,
         run: Option<WriteRun>,
     ) -> Self {
-        let requirements =
-            Requirements { distribution: Distribution::UnspecifiedDistribution, ordering: None };
+        let requirements = Requirements {
+            distribution: Distribution::UnspecifiedDistribution,
+            ordering: None,
+            is_rebalanced: false,
+        };
         Self { run, ..Self::new(input, writer, writer_schema, is_sorted, requirements) }
+    }
+
+    /// Whether it is left to the engine which rows share a file.
+    pub fn is_rebalanced(&self) -> bool {
+        self.requirements.is_rebalanced
     }
 
     /// The writer's columns of a partition, checked for NULLs where they may have none.

@@ -54,7 +54,11 @@ impl WritePlan {
         let arranged = self.requirements(&input).ordering.into_iter().flatten();
         let ordering =
             LexOrdering::new(arranged.chain(input.output_ordering().cloned().into_iter().flatten()));
-        Ok(self.above(input, true, Requirements { distribution: Distribution::SinglePartition, ordering }))
+        Ok(self.above(
+            input,
+            true,
+            Requirements { distribution: Distribution::SinglePartition, ordering, is_rebalanced: false },
+        ))
     }
 
     /// The operators. `ordering` is one that each of the table's files has to have.
@@ -83,13 +87,15 @@ impl WritePlan {
         let keys =
             self.arrangement.order.iter().map(|(at, how)| PhysicalSortExpr::new(column(input, *at), *how));
         let distribution = match &self.arrangement.spread {
-            Spread::Any => Distribution::UnspecifiedDistribution,
+            Spread::Any | Spread::Free => Distribution::UnspecifiedDistribution,
+            Spread::Rebalanced(keys) if keys.is_empty() => Distribution::UnspecifiedDistribution,
             Spread::One => Distribution::SinglePartition,
-            Spread::By(keys) => {
+            Spread::By(keys) | Spread::Rebalanced(keys) => {
                 Distribution::KeyPartitioned(keys.iter().map(|at| column(input, *at)).collect())
             }
         };
-        Requirements { distribution, ordering: LexOrdering::new(keys) }
+        let is_rebalanced = matches!(self.arrangement.spread, Spread::Rebalanced(_));
+        Requirements { distribution, ordering: LexOrdering::new(keys), is_rebalanced }
     }
 
     /// The input with the writer's names and types.

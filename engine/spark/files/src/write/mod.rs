@@ -140,8 +140,9 @@ impl FileWrite<'_> {
         for (at, name) in partition_by.iter().zip(self.partition_by) {
             columns[*at].name.clone_from(name);
         }
-        // The rows of one file follow each other, so that one is open at a time.
         let mut arrangement = self.arrangement;
+        arrangement.rebalance(&partition_by);
+        // The rows of one file follow each other, so that one is open at a time.
         let by_file = arrangement.file.iter().chain(&partition_by).map(|at| (*at, SortOptions::default()));
         arrangement.order.splice(..0, by_file.collect::<Vec<_>>());
         let mut writer = FileWriter::new(kind, self.options, files, data, partition_by, arrangement.file)?;

@@ -167,6 +167,9 @@ pub(super) fn plan(
             if columns.iter().any(|column| id_of(column).is_some()) && !files.flag(WRITES_IDS, true) {
                 return Err(options::invalid(format!("a table with column mapping needs {WRITES_IDS}=true")));
             }
+            if kind == FileKind::Data {
+                arrangement.rebalance(&partition_columns);
+            }
             stored.retain(|index| !partition_columns.contains(index));
             partitioning.iter_mut().for_each(|(field, index)| field.name.clone_from(&columns[*index].name));
 
@@ -178,7 +181,8 @@ pub(super) fn plan(
         }
         FileEncoding::Specified(mut spec) => {
             let tuning = tune(&mut spec, definition, options)?;
-            let is_free = arrangement.spread == Spread::Any && arrangement.file.is_none();
+            let is_free =
+                matches!(arrangement.spread, Spread::Any | Spread::Free) && arrangement.file.is_none();
             if spec.shuffles && is_free && !partition_columns.is_empty() {
                 arrangement.spread = Spread::By(partition_columns.clone());
             }

@@ -271,6 +271,7 @@ impl Resolver<'_> {
     pub(crate) fn arranged(&self, mut rows: Rows) -> Result<(LogicalPlan, Arrangement)> {
         let (width, mut more) = (rows.scope.columns.len(), Vec::new());
         let (is_sorted, conf) = (Self::is_sorted(&rows), &self.session.conf);
+        let is_free = rows.layout.is_none() && rows.order.is_empty();
         match &rows.layout {
             _ if !rows.order.is_empty() => rows.fix_order(conf)?,
             _ if self.is_small(&rows) && !rows.has_join()? => {}
@@ -294,6 +295,7 @@ impl Resolver<'_> {
                 more.push(id);
                 (Spread::By(vec![width]), None)
             }
+            _ if is_free => (Spread::Free, None),
             _ => (Spread::Any, None),
         };
         let mut order = Vec::new();

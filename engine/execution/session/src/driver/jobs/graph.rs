@@ -1,9 +1,12 @@
 //! The stages of a distributed plan, as the scheduler needs them.
 
+use crate::driver::jobs::sizing::{Regrouping, Writers};
 use crate::driver::jobs::skew::probe_side;
+use crate::driver::regrouping::regrouping;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::execution_plan::CardinalityEffect;
 use datafusion_distributed::{
     BroadcastExec, DistributedLeafExec, NetworkBoundaryExt, NetworkBroadcastExec, NetworkCoalesceExec,
     NetworkShuffleExec, Stage,
@@ -25,6 +28,8 @@ pub struct Graph {
     pub query: u128,
     /// What its run-time filters are known by; empty if it has none.
     pub filter_scope: String,
+    /// Its files count only once they are committed.
+    writes_directory: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -41,17 +46,18 @@ pub struct GraphStage {
     pub partitions_per_reader: Option<u32>,
     /// The stage that the probe side of its joins reads, if a task of it may be shared out among several.
     pub probe: Option<u32>,
+    pub regrouping: Option<Regrouping>,
     /// Running a task again puts the same rows into the same partitions, or nobody could tell.
     pub repeatable: bool,
-    /// It writes or runs the user's code, so others may see an attempt that was cut short.
+    /// Others may see what an attempt has done that does not count. So none is copied, or interrupted to make room.
     pub has_effects: bool,
     /// The worker that has most of what each task reads of cached tables; empty if the stage reads none.
     pub near: Vec<Option<String>>,
 }
 
 /// Reads the graph from a plan whose stages have not been sent anywhere yet.
-pub fn graph(plan: &Arc<dyn ExecutionPlan>) -> Result<Graph> {
-    let mut graph = Graph::default();
+pub fn graph(plan: &Arc<dyn ExecutionPlan>, writes_directory: bool) -> Result<Graph> {
+    let mut graph = Graph { writes_directory, ..Graph::default() };
     let mut results = Vec::new();
     collect(plan, &mut results, &mut graph, false)?;
     graph.results = results;
@@ -102,7 +108,7 @@ fn collect(
     let probe = probe_side(&stage.plan);
     let partitions_per_reader =
         plan.is::<NetworkShuffleExec>().then(|| plan.properties().partitioning.partition_count() as u32);
-    let has_effects = has_effects(&stage.plan);
+    let has_effects = has_effects(&stage.plan, graph.writes_directory);
     let shape = GraphStage {
         tasks,
         inputs,
@@ -111,6 +117,7 @@ fn collect(
         broadcast_partitions,
         partitions_per_reader,
         probe,
+        regrouping: regrouping(&stage.plan),
         repeatable,
         has_effects,
         near,
@@ -119,10 +126,18 @@ fn collect(
     Ok(())
 }
 
-fn has_effects(part: &Arc<dyn ExecutionPlan>) -> bool {
-    part.is::<WriteExec>()
-        || part.name() == firesteel_operators::USER_CODE
-        || (!part.is_network_boundary() && part.children().into_iter().any(has_effects))
+/// Kafka gets messages before any commit, and a function over partitions is how users write to what we do not know. A function that
+/// answers each row is taken to do no more than that.
+fn has_effects(part: &Arc<dyn ExecutionPlan>, writes_directory: bool) -> bool {
+    let is_own = match part.downcast_ref::<WriteExec>() {
+        Some(write) => !writes_directory && !write.is_rebalanced(),
+        None => {
+            part.name() == firesteel_operators::USER_CODE
+                && !matches!(part.cardinality_effect(), CardinalityEffect::Equal)
+        }
+    };
+    let mut inputs = part.children().into_iter().filter(|_| !part.is_network_boundary());
+    is_own || inputs.any(|input| has_effects(input, writes_directory))
 }
 
 /// Where the tasks of a stage would like to be, by the largest cached table that it reads; empty if it reads none.
@@ -159,6 +174,18 @@ impl Graph {
         self.stages.values_mut().for_each(|stage| stage.probe = None);
     }
 
+    /// Every stage runs with the tasks that it was planned with.
+    pub fn keep_as_planned(&mut self) {
+        self.keep_whole();
+        self.stages.values_mut().for_each(|stage| stage.regrouping = None);
+    }
+
+    /// The shuffle that tasks of the stage may read by its producers.
+    pub fn split_input(stage: &GraphStage) -> Option<u32> {
+        let is_write = stage.regrouping == Some(Regrouping::Writers(Writers::OfShuffle));
+        stage.probe.or(stage.inputs.first().copied().filter(|_| is_write))
+    }
+
     /// Notes the run-time filters that have been placed in the plan.
     pub fn filter(&mut self, scope: &str, filters: &[PlacedFilter]) {
         scope.clone_into(&mut self.filter_scope);
@@ -192,8 +219,9 @@ impl Graph {
                 })
                 .collect(),
             after: shape.after.iter().map(|&earlier| StageId(earlier)).collect(),
-            asks: shape.probe.is_some() && !self.results.contains(&stage),
+            asks: (shape.probe.is_some() || shape.regrouping.is_some()) && !self.results.contains(&stage),
             repeatable: shape.repeatable,
+            has_effects: shape.has_effects,
             near: shape.near.iter().map(|near| near.as_deref().map(WorkerKey::from)).collect(),
         });
         JobSpec {

@@ -1,4 +1,4 @@
-//! Which host is at fault when tasks cannot reach workers that the driver reaches. Pure.
+//! Which host is at fault when tasks fail, or cannot reach workers that the driver reaches. Pure.
 //!
 //! A failed fetch has two ends, and either may be the cause. The host that such failures have in common is the one to leave out.
 
@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 const MEMORY: Duration = Duration::from_secs(300);
 /// Between two hosts alone either end will do, once it has happened so often.
 const FAILURES_OF_A_PAIR_MAX: u32 = 3;
+/// A single failed task may be chance.
+const FAILED_TASKS_MAX: u32 = 2;
 
 /// A task on the worker `reader` has got no answer from the worker `source`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -17,10 +19,17 @@ pub struct Cut {
     pub source: String,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Blame {
-    pub worker: String,
-    pub reason: &'static str,
+/// Where the attempts of one stage have ended.
+#[derive(Debug, Default)]
+pub struct Trials {
+    failures: BTreeMap<String, u32>,
+    pub passed_on: BTreeSet<String>,
+}
+
+impl Trials {
+    pub fn failed_on(&mut self, worker: String) {
+        *self.failures.entry(worker).or_default() += 1;
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -33,26 +42,41 @@ struct Failures {
 #[derive(Debug, Default)]
 pub struct HealthTracker {
     cuts: BTreeMap<Cut, Failures>,
+    failed_tasks: BTreeMap<String, Failures>,
 }
 
 impl HealthTracker {
-    /// The failures of a worker that is blamed are explained by that, and count against nobody else.
-    pub fn note(&mut self, cut: &Cut, now: Instant) -> Option<Blame> {
+    /// Returns the worker to blame. Its failures are explained by that, and count against nobody else.
+    pub fn note(&mut self, cut: &Cut, now: Instant) -> Option<String> {
         self.cuts.retain(|_, failures| now.saturating_duration_since(failures.last) < MEMORY);
         let count = self.cuts.get(cut).map_or(0, |failures| failures.count) + 1;
         self.cuts.insert(cut.clone(), Failures { count, last: now });
 
-        let (worker, reason) = if self.peers(&cut.source) > 1 {
-            (&cut.source, "it is cut off from several other hosts")
+        let worker = if self.peers(&cut.source) > 1 {
+            &cut.source
         } else if self.peers(&cut.reader) > 1 {
-            (&cut.reader, "it is cut off from several other hosts")
+            &cut.reader
         } else if count >= FAILURES_OF_A_PAIR_MAX {
-            (&cut.source, "another host cannot fetch map outputs from it")
+            &cut.source
         } else {
             return None;
         };
         self.cuts.retain(|cut, _| cut.reader != *worker && cut.source != *worker);
-        Some(Blame { worker: worker.clone(), reason })
+        Some(worker.clone())
+    }
+
+    /// Of a stage that has finished, so that its code is not at fault. Returns the workers that lack what the others have: all of the
+    /// stage's attempts have failed there.
+    pub fn note_stage(&mut self, trials: Trials, now: Instant) -> Vec<String> {
+        self.failed_tasks.retain(|_, failures| now.saturating_duration_since(failures.last) < MEMORY);
+        for (worker, count) in
+            trials.failures.into_iter().filter(|(worker, _)| !trials.passed_on.contains(worker))
+        {
+            let count = count + self.failed_tasks.get(&worker).map_or(0, |failures| failures.count);
+            self.failed_tasks.insert(worker, Failures { count, last: now });
+        }
+        let blamed = self.failed_tasks.extract_if(.., |_, failures| failures.count >= FAILED_TASKS_MAX);
+        blamed.map(|(worker, _)| worker).collect()
     }
 
     /// From how many others the worker is cut, in either direction.

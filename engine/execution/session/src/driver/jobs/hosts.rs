@@ -31,6 +31,8 @@ pub struct Unread {
 
 pub enum Reader {
     Task(AttemptId),
+    /// The attempt itself, which reads a cached table. Only who has the statement can have that made again.
+    CachedScan,
     /// The driver itself, which wants to know whether the output is there nevertheless.
     Driver(oneshot::Sender<bool>),
 }

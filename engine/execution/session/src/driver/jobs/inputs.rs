@@ -1,7 +1,7 @@
 //! What a task's order says of its inputs: which blocks have rows for it, by whom, and where.
 
 use super::graph::{Graph, GraphStage};
-use super::skew::Shares;
+use super::sizing::{Assignment, Sizing};
 use arrow::buffer::BooleanBuffer;
 use bytes::Bytes;
 use firesteel_common::shuffle::OutputId;
@@ -46,7 +46,7 @@ pub struct StageOutputs {
 
 struct Output {
     attempt: AttemptId,
-    /// The task whose work it is, or is a share of.
+    /// The planned task for whose output readers take it.
     of: u32,
     location: u32,
     status: MapStatus,
@@ -59,12 +59,13 @@ impl StageOutputs {
         job: JobId,
         stage: u32,
         shape: &GraphStage,
-        shares: Option<&Shares>,
+        sizing: Option<&Sizing>,
         statuses: &HashMap<AttemptId, MapStatus>,
         places: &[&String],
     ) -> Option<Self> {
         let locations: HashMap<&str, u32> = places.iter().map(|place| place.as_str()).zip(0..).collect();
-        let output = |(task, of): (u32, u32)| {
+        let output = |task: u32| {
+            let of = Sizing::assignment(sizing, task, shape.tasks)?.planned;
             let (attempt, output) = scheduler.output(TaskId { job, stage: StageId(stage), task })?;
             let location = match &output.place {
                 Place::Inline => 0,
@@ -73,33 +74,38 @@ impl StageOutputs {
             };
             Some(Output { attempt, of, location, status: statuses.get(&attempt)?.clone() })
         };
-        let shared = shares.into_iter().flat_map(|shares| &shares.more).map(|share| share.task);
         Some(Self {
             stage,
             producers: shape.tasks,
             broadcast_partitions: shape.broadcast_partitions,
             partitions_per_reader: shape.partitions_per_reader,
-            outputs: (0..).zip((0..shape.tasks).chain(shared)).map(output).collect::<Option<_>>()?,
+            outputs: (0..Sizing::task_count(sizing, shape.tasks)).map(output).collect::<Option<_>>()?,
         })
     }
 
-    /// What one task of the consumer is told. With `producers`, the others have nothing for it.
-    pub fn for_reader(&self, reader: u32, producers: Option<&Range<u32>>) -> v1::StageInput {
-        let (first_partition, partitions) = match self.partitions_per_reader {
-            Some(count) => (reader * count, count),
-            None => {
-                (0, self.outputs.iter().map(|output| output.status.has_rows.len() as u32).max().unwrap_or(0))
+    /// What one task of the consumer is told. `is_split`: this is the shuffle whose producers the assignment may name.
+    pub fn for_reader(&self, reader: &Assignment, is_split: bool) -> v1::StageInput {
+        let (wanted, regrouping) = match (self.partitions_per_reader, &reader.partitions) {
+            (Some(planned), Some((partitions, used))) => {
+                (partitions.clone(), Some(v1::Regrouping { planned, used: *used }))
             }
+            (Some(count), None) => (reader.planned * count..(reader.planned + 1) * count, None),
+            (None, _) => (
+                0..self.outputs.iter().map(|output| output.status.has_rows.len() as u32).max().unwrap_or(0),
+                None,
+            ),
         };
-        let wanted = first_partition..first_partition + partitions;
-        let outputs =
-            self.outputs.iter().filter(|output| producers.is_none_or(|only| only.contains(&output.of)));
+        let producers = reader.producers.as_ref().filter(|_| is_split);
+        let is_read =
+            |output: &&Output| producers.is_none_or(|only| only.contains(&output.attempt.task.task));
+        let outputs = self.outputs.iter().filter(is_read);
         v1::StageInput {
             stage: self.stage,
             producers: self.producers,
             broadcast_partitions: self.broadcast_partitions.unwrap_or(0),
-            first_partition,
-            partitions,
+            first_partition: wanted.start,
+            partitions: wanted.end - wanted.start,
+            regrouping,
             outputs: outputs.filter_map(|output| output.within(&wanted)).collect(),
         }
     }

@@ -13,11 +13,15 @@ mod inputs;
 mod pictures;
 mod query;
 mod runner;
+mod sizing;
 mod skew;
 
+pub(super) use attempts::{Order, Outcome, run as run_attempt};
 pub use graph::{Graph, GraphStage, graph, near};
-pub use health::{Blame, Cut, HealthTracker};
+pub use health::{Cut, HealthTracker, Trials};
 pub use hosts::{ABSENCE_MAX, Answers, Verdict, judge};
+pub(super) use query::Fragment;
 pub use query::{KeptOutput, Purpose, StagedQuery, VirtualUrls};
 pub use runner::{Command, Jobs};
+pub use sizing::{Assignment, Group, Measured, Regrouping, Sizing, Writers};
 pub use skew::{Share, Shares, Skew};

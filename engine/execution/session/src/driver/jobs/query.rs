@@ -55,6 +55,11 @@ pub struct Fragment {
 }
 
 impl Fragment {
+    /// Of a task that belongs to no query, and runs with default settings.
+    pub fn new(plan: Arc<dyn ExecutionPlan>, context: Arc<TaskContext>) -> Self {
+        Self { plan, context, headers: Arc::default(), metrics: Mutex::default() }
+    }
+
     pub fn wants_metrics(&self) -> bool {
         lock(&self.metrics).is_some()
     }

@@ -93,7 +93,7 @@ impl Shares {
 }
 
 /// Neighbours that have about `target` together.
-fn cut(sizes: &[u64], target: u64) -> Vec<Range<u32>> {
+pub(super) fn cut(sizes: &[u64], target: u64) -> Vec<Range<u32>> {
     let (mut ranges, mut start, mut sum) = (Vec::new(), 0, 0u64);
     for (n, &size) in sizes.iter().enumerate() {
         // Whichever is nearer: with it, or without.

@@ -1,9 +1,10 @@
-//! Finds a host that is far slower than the others by how long its executors take to tell their measurements. Pure.
+//! Finds a host that is far slower than the others by how long its executors take to tell their measurements, and one with a
+//! hung mount. Pure.
 //!
 //! The thread of an executor's connections answers, whatever its operators do. So a task that is merely long, or has a hot key, does
 //! not show here, while a host does that lacks CPU time, swaps, or has a jammed link.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A quicker answer is never late.
@@ -12,6 +13,8 @@ const LATE_MIN: Duration = Duration::from_millis(250);
 const LATE_FACTOR: u32 = 10;
 /// A pause that ends sooner is not worth starting a query again.
 const LAG_MAX: Duration = Duration::from_secs(15);
+/// A disk that is merely busy answers a single call sooner.
+const FILE_WAIT_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Default)]
 pub struct Lags {
@@ -41,4 +44,14 @@ impl Lags {
         }
         None
     }
+}
+
+/// A worker where one call to a file system has lasted that long, while most others wait for none. `waits` has the longest call of each
+/// executor. If all wait, the file server is at fault, and no host is better than another.
+pub fn stuck_worker(waits: &[(&str, Duration)]) -> Option<String> {
+    let workers = |least: Duration| {
+        BTreeSet::from_iter(waits.iter().filter(|(_, wait)| *wait >= least).map(|(worker, _)| *worker))
+    };
+    let is_alone = workers(FILE_WAIT_MAX / 2).len() * 2 <= workers(Duration::ZERO).len();
+    workers(FILE_WAIT_MAX).first().filter(|_| is_alone).map(|worker| (*worker).to_owned())
 }

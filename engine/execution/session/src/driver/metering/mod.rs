@@ -7,12 +7,13 @@ pub mod work;
 
 use crate::driver::cluster::ClusterBackend;
 use crate::driver::prepare::Prepared;
+use firesteel_common::exclusion::ExclusionReason;
 use firesteel_proto::v1::tasks_client::TasksClient;
-use firesteel_proto::v1::{MeasureRequest, TaskName};
+use firesteel_proto::v1::{MeasureRequest, MeasureResponse, TaskName};
 use firesteel_runtime::settings::Mode;
 use forecast::Forecaster;
 use futures::future::join_all;
-use lag::Lags;
+use lag::{Lags, stuck_worker};
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 use work::Work;
@@ -52,17 +53,19 @@ impl<'a> Metering<'a> {
         }
     }
 
-    /// Measures while `query` runs, and once more at its end. `on_lag` hears of a worker that is far slower than the others, and may
+    /// Measures while `query` runs, and once more at its end. `on_lag` hears of a worker that is slow or stuck, and may
     /// end the query with an outcome of its own.
     pub async fn during<T>(
         mut self,
         query: impl Future<Output = T>,
-        on_lag: impl Fn(&str) -> Option<T>,
+        on_lag: impl Fn(&str, ExclusionReason) -> Option<T>,
     ) -> T {
         let measuring = async {
             loop {
                 tokio::time::sleep(INTERVAL).await;
-                if let Some(outcome) = self.measure(false).await.and_then(|worker| on_lag(&worker)) {
+                if let Some(outcome) =
+                    self.measure(false).await.and_then(|(worker, reason)| on_lag(&worker, reason))
+                {
                     return outcome;
                 }
             }
@@ -76,7 +79,7 @@ impl<'a> Metering<'a> {
     }
 
     /// Returns a worker that lags.
-    async fn measure(&mut self, is_last: bool) -> Option<String> {
+    async fn measure(&mut self, is_last: bool) -> Option<(String, ExclusionReason)> {
         let ClusterBackend { channels, reach, board, .. } = self.cluster;
         let executors = reach.running();
         let began = Instant::now();
@@ -87,15 +90,17 @@ impl<'a> Metering<'a> {
                 let channel = channels.channel(&executor.address).await.ok()?;
                 let answer =
                     TasksClient::new(channel).max_decoding_message_size(usize::MAX).measure(request).await;
-                Some((executor.number, answer.ok()?.into_inner().tasks))
+                Some((executor, answer.ok()?.into_inner()))
             };
             let answer = tokio::time::timeout(if is_last { LAST_PATIENCE } else { PATIENCE }, answer);
             async move { (answer.await.ok().flatten(), (executor.worker.as_str(), began.elapsed())) }
         });
         let (answers, delays): (Vec<_>, Vec<_>) = join_all(asked).await.into_iter().unzip();
-        for (executor, tasks) in answers.into_iter().flatten() {
+        let mut file_waits = Vec::new();
+        for (executor, MeasureResponse { tasks, file_wait_ms }) in answers.into_iter().flatten() {
+            file_waits.push((executor.worker.as_str(), Duration::from_millis(file_wait_ms)));
             self.ended.insert(
-                executor,
+                executor.number,
                 tasks.iter().filter(|task| task.has_ended).filter_map(|task| task.name).collect(),
             );
             if self.is_pipelined {
@@ -103,10 +108,15 @@ impl<'a> Metering<'a> {
             }
             tasks.into_iter().for_each(|task| self.work.add(task));
         }
+        if !self.is_pipelined {
+            self.work.resize(&board.task_counts(self.job));
+        }
         let (stages, share) = self.work.sum();
         let scanned = firesteel_proto::progress::scanned(stages.values());
         board.work_measured(self.job, stages, self.forecaster.next(self.started.elapsed(), share, scanned));
         // A driver that was stopped meanwhile has learnt nothing of that time.
-        self.lags.note(&delays, INTERVAL + began.elapsed().min(PATIENCE))
+        let slow = self.lags.note(&delays, INTERVAL + began.elapsed().min(PATIENCE));
+        let stuck = stuck_worker(&file_waits).map(|worker| (worker, ExclusionReason::Stuck));
+        stuck.or(slow.map(|worker| (worker, ExclusionReason::Slow)))
     }
 }

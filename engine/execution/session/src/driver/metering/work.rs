@@ -39,6 +39,13 @@ impl Work {
         Self { stages, tasks: BTreeMap::new() }
     }
 
+    /// Stages may run with more or fewer tasks than were planned.
+    pub fn resize(&mut self, task_counts: &BTreeMap<u32, u32>) {
+        for stage in &mut self.stages {
+            stage.tasks = task_counts.get(&(stage.id as u32)).map_or(stage.tasks, |count| *count as usize);
+        }
+    }
+
     pub fn add(&mut self, task: TaskMeasurement) {
         let name = task.name.unwrap_or_default();
         let how_far = |task: &TaskMeasurement| {

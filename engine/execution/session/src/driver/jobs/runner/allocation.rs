@@ -8,6 +8,7 @@ use crate::driver::link::MasterView;
 use firesteel_common::ExecutorState;
 use firesteel_common::allocation::Allocation;
 use firesteel_engine_core::{Event, ExecutorId, JobId};
+use firesteel_proto::v1;
 use std::collections::{BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
@@ -95,6 +96,12 @@ impl Runner {
             has_more_than_least = has_queries || allocator.wanted() > rules.min;
         }
         fleet.release(&released, now);
+        let excluded =
+            Vec::from_iter(fleet.exclusions().iter().map(|(worker, exclusion)| v1::ExcludedWorker {
+                worker_id: worker.clone(),
+                reason: exclusion.reason.code().to_owned(),
+                seconds: exclusion.time.as_secs() as u32,
+            }));
         drop(fleet);
         own.is_pending = has_more_than_least || has_drains || !own.retiring.is_empty();
         let (wanted, vacated) = (own.allocator.as_ref().map(Allocator::wanted), own.vacated());
@@ -102,6 +109,7 @@ impl Runner {
             wish.maximum = wanted.or(wish.maximum);
             wish.released.extend(&released);
             wish.vacated = vacated;
+            wish.excluded = excluded;
         });
         for number in released {
             self.executors.remove(&number);

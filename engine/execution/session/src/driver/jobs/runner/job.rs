@@ -2,9 +2,10 @@
 
 use crate::driver::jobs::filters::JobFilters;
 use crate::driver::jobs::graph::Graph;
+use crate::driver::jobs::health::Trials;
 use crate::driver::jobs::inputs::{MapStatus, StageOutputs};
 use crate::driver::jobs::query::{Fragment, News, TaskKeyParts};
-use crate::driver::jobs::skew::Shares;
+use crate::driver::jobs::sizing::Sizing;
 use firesteel_engine_core::AttemptId;
 use firesteel_operators::UpdateOwner;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -17,8 +18,11 @@ pub struct Job {
     pub(super) news: watch::Sender<News>,
     pub(super) statuses: HashMap<AttemptId, MapStatus>,
     pub(super) filters: JobFilters,
-    /// How the tasks of stages have been shared out.
-    pub(super) shares: HashMap<u32, Shares>,
+    /// Of the stages that do not run as planned.
+    pub(super) sizings: HashMap<u32, Sizing>,
+    /// Of each shuffle, what all attempts have written into each partition.
+    pub(super) partition_bytes: HashMap<u32, Vec<u64>>,
+    pub(super) trials: HashMap<u32, Trials>,
     /// Of each stage; made when first asked for, dropped when an output changes.
     pub(super) inputs: HashMap<u32, StageOutputs>,
     /// Bytes that the tasks of each stage have spilled, and those that attempts have.
@@ -46,7 +50,9 @@ impl Job {
     ) -> Self {
         Self {
             filters: JobFilters::new(&graph.filter_scope),
-            shares: HashMap::new(),
+            sizings: HashMap::new(),
+            partition_bytes: HashMap::new(),
+            trials: HashMap::new(),
             graph,
             fragments,
             news,
@@ -63,6 +69,11 @@ impl Job {
             finished_stages: HashSet::new(),
             not_kept: None,
         }
+    }
+
+    pub(super) fn task_count(&self, stage: u32) -> u32 {
+        let planned = self.graph.stages.get(&stage).map_or(0, |shape| shape.tasks);
+        Sizing::task_count(self.sizings.get(&stage), planned)
     }
 
     pub(super) fn into_updates(self) -> impl Iterator<Item = Vec<u8>> {

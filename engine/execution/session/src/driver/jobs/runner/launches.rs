@@ -2,15 +2,14 @@
 
 use super::{INLINE_PAIRS_MAX, Runner, RunningAttempt};
 use crate::driver::jobs::attempts::{self, Order, Outcome};
+use crate::driver::jobs::graph::Graph;
 use crate::driver::jobs::health::Cut;
 use crate::driver::jobs::hosts::{Reader, Unread};
 use crate::driver::jobs::inputs::{MapStatus, StageOutputs, output_id};
 use crate::driver::jobs::runner::Command;
-use crate::driver::jobs::skew::Shares;
+use crate::driver::jobs::sizing::Sizing;
 use firesteel_common::shuffle::OutputId;
-use firesteel_engine_core::{
-    AttemptId, Event, ExecutorId, Failure, Hints, JobId, Output, Place, StageId, TaskId, WorkerKey,
-};
+use firesteel_engine_core::{AttemptId, Event, ExecutorId, Failure, Hints, Output, Place, TaskId, WorkerKey};
 use firesteel_proto::v1;
 use firesteel_runtime::settings::Compression;
 use futures::FutureExt;
@@ -53,11 +52,8 @@ impl Runner {
         let TaskId { job: id, stage, task } = attempt.task;
         let job = self.jobs.get_mut(&id)?;
         let shape = job.graph.stages.get(&stage.0)?.clone();
-        let (task_index, producers) = match job.shares.get(&stage.0) {
-            Some(shares) => shares.of_task(task, shape.tasks)?,
-            None => (task, None),
-        };
-        let fragment = Arc::clone(job.fragments.get(&(stage.0, task_index))?);
+        let assignment = Sizing::assignment(job.sizings.get(&stage.0), task, shape.tasks)?;
+        let fragment = Arc::clone(job.fragments.get(&(stage.0, assignment.planned))?);
         let places: Vec<&String> = self.hosts.keys().collect();
         let mut inputs = Vec::with_capacity(shape.inputs.len());
         for input in &shape.inputs {
@@ -67,14 +63,15 @@ impl Runner {
                     id,
                     *input,
                     job.graph.stages.get(input)?,
-                    job.shares.get(input),
+                    job.sizings.get(input),
                     &job.statuses,
                     &places,
                 )?;
                 job.inputs.insert(*input, made);
             }
-            let producers = producers.as_ref().filter(|_| shape.probe == Some(*input));
-            inputs.push(job.inputs.get(input)?.for_reader(task_index, producers));
+            inputs.push(
+                job.inputs.get(input)?.for_reader(&assignment, Graph::split_input(&shape) == Some(*input)),
+            );
         }
         let readers: u64 = job
             .graph
@@ -84,7 +81,7 @@ impl Runner {
             .map(|s| u64::from(s.tasks))
             .sum::<u64>()
             .max(1);
-        let few = readers * u64::from(shape.tasks) <= INLINE_PAIRS_MAX;
+        let few = readers * u64::from(job.task_count(stage.0)) <= INLINE_PAIRS_MAX;
         let kept = job.keep && job.graph.results.contains(&stage.0);
         let inline_bytes_max = if few && !kept { self.inline_bytes_max } else { 0 };
         let applies = !shape.filters.is_empty();
@@ -100,8 +97,8 @@ impl Runner {
             .collect();
         let request = v1::RunTask {
             output,
-            task_index,
-            task_count: shape.tasks,
+            task_index: assignment.index,
+            task_count: assignment.count,
             plan: Vec::new(),
             headers: BTreeMap::new(),
             inputs,
@@ -123,27 +120,32 @@ impl Runner {
             Outcome::Impossible(message) => {
                 self.tell(Event::Failed { attempt, failure: Failure::Fatal(message) });
             }
-            Outcome::Failure(failed) => match attempts::failure(&failed) {
-                Some(failure) => self.tell(Event::Failed { attempt, failure }),
-                None => match self.lost_attempt(attempt.task.job, &failed.lost_output) {
-                    // A cached table: only who has the statement can have it made again.
-                    None if failed.lost_output.parse::<OutputId>().is_ok() => {
-                        self.tell(Event::Failed { attempt, failure: Failure::Fatal(failed.message) });
-                    }
-                    Some(lost) => {
-                        let (message, reader) = (failed.message, Reader::Task(attempt));
-                        let source = failed.unreachable_worker;
-                        let reading = self.executors.get(&executor).filter(|_| !source.is_empty());
-                        let cut = reading.map(|reading| Cut { reader: reading.worker.clone(), source });
-                        self.look_at_host(Unread { attempt: lost, message, reader, cut });
-                    }
-                    None => {
-                        let failure = Failure::Retryable(failed.message);
-                        self.tell(Event::Failed { attempt, failure });
-                    }
-                },
-            },
+            Outcome::Failure(failed) => self.failed(attempt, executor, failed),
             Outcome::Unknown(message) => self.look_at_executor(attempt, executor, message),
+        }
+    }
+
+    fn failed(&mut self, attempt: AttemptId, executor: u32, failed: v1::TaskFailure) {
+        let worker = self.executors.get(&executor).map(|executor| executor.worker.clone());
+        if let Some(failure) = attempts::failure(&failed) {
+            if let (Failure::Retryable(_), Some(worker), Some(job)) =
+                (&failure, worker, self.jobs.get_mut(&attempt.task.job))
+            {
+                job.trials.entry(attempt.task.stage.0).or_default().failed_on(worker);
+            }
+            return self.tell(Event::Failed { attempt, failure });
+        }
+
+        let v1::TaskFailure { message, lost_output, unreachable_worker: source, .. } = failed;
+        let cut = worker.filter(|_| !source.is_empty()).map(|reader| Cut { reader, source });
+        match self.lost_attempt(attempt.task.job, &lost_output) {
+            Some(lost) => {
+                self.look_at_host(Unread { attempt: lost, message, reader: Reader::Task(attempt), cut })
+            }
+            None if lost_output.parse::<OutputId>().is_ok() => {
+                self.look_at_host(Unread { attempt, message, reader: Reader::CachedScan, cut });
+            }
+            None => self.tell(Event::Failed { attempt, failure: Failure::Retryable(message) }),
         }
     }
 
@@ -154,7 +156,7 @@ impl Runner {
         {
             self.dirs.insert(worker.clone(), (success.dir.clone(), success.machine.clone()));
         }
-        let place = match (success.is_inline, worker) {
+        let place = match (success.is_inline, &worker) {
             (true, _) => Place::Inline,
             (false, Some(worker)) => Place::Worker(WorkerKey::from(worker.as_str())),
             (false, None) => {
@@ -165,6 +167,10 @@ impl Runner {
         };
         if let Some(job) = self.jobs.get_mut(&attempt.task.job) {
             job.inputs.remove(&attempt.task.stage.0);
+            job.trials.entry(attempt.task.stage.0).or_default().passed_on.extend(worker);
+            let sums = job.partition_bytes.entry(attempt.task.stage.0).or_default();
+            sums.resize(sums.len().max(success.partition_bytes.len()), 0);
+            sums.iter_mut().zip(&success.partition_bytes).for_each(|(sum, bytes)| *sum += bytes);
             if success.spilled_bytes > 0 {
                 *job.spilled.entry(attempt.task.stage.0).or_default() += success.spilled_bytes;
                 job.attempt_spilled.insert(attempt, success.spilled_bytes);
@@ -176,7 +182,8 @@ impl Runner {
                 fragment.measured(&success.metrics);
             }
             let kept = job.keep && job.graph.results.contains(&attempt.task.stage.0);
-            if kept || job.graph.stages.values().any(|s| s.probe == Some(attempt.task.stage.0)) {
+            if kept || job.graph.stages.values().any(|s| Graph::split_input(s) == Some(attempt.task.stage.0))
+            {
                 job.measured.insert(attempt, (success.partition_bytes.clone(), success.rows));
             }
             success.filter_parts.into_iter().for_each(|part| job.filters.add(part));
@@ -188,37 +195,6 @@ impl Runner {
         }
         let bytes = success.partition_bytes.iter().sum();
         self.tell(Event::Succeeded { attempt, output: Output { place, bytes, rows: success.rows } });
-    }
-
-    /// All that a stage reads is there: are there tasks with too much of it?
-    pub(super) fn share_out(&mut self, id: JobId, stage: StageId) {
-        let shares = self.shares(id, stage).unwrap_or_default();
-        let more = shares.more.len() as u32;
-        if more > 0 {
-            tracing::info!(
-                "{id}: {stage} has {more} more tasks, because some have far more to read than others"
-            );
-        }
-        if let Some(job) = self.jobs.get_mut(&id) {
-            job.shares.insert(stage.0, shares);
-        }
-        self.tell(Event::Widen { job: id, stage, more });
-    }
-
-    fn shares(&self, id: JobId, stage: StageId) -> Option<Shares> {
-        let job = self.jobs.get(&id)?;
-        let shape = job.graph.stages.get(&stage.0)?;
-        let probe = shape.probe?;
-        let own = job.graph.stages.get(&probe)?.tasks;
-        // Shares of shares are not made.
-        if job.shares.get(&probe).is_some_and(|shares| !shares.more.is_empty()) {
-            return None;
-        }
-        let bytes = (0..own).map(|task| {
-            let (attempt, _) = self.scheduler.output(TaskId { job: id, stage: StageId(probe), task })?;
-            job.measured.get(&attempt).map(|(partitions, _)| partitions.as_slice())
-        });
-        Some(Shares::of(&bytes.collect::<Option<Vec<_>>>()?, shape.tasks, self.skew))
     }
 
     /// Compression pays where outputs cross a network.

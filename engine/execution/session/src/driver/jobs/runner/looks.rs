@@ -2,11 +2,12 @@
 
 use super::{Command, Runner};
 use crate::driver::fleet::Executor;
-use crate::driver::jobs::health::{Blame, Cut};
+use crate::driver::jobs::health::Cut;
 use crate::driver::jobs::hosts::{self, Absence, Answers, Reader, Unread, Verdict};
 use crate::driver::jobs::query::ResultPlace;
+use firesteel_common::exclusion::ExclusionReason;
 use firesteel_engine_core::{AttemptId, Event, ExecutorId, Failure, JobId, Output, Place, WorkerKey};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::{Duration, Instant};
 
 impl Runner {
@@ -83,8 +84,7 @@ impl Runner {
             let cuts = absence.unread.iter().filter_map(|unread| unread.cut.clone()).collect();
             self.exclude_for(cuts);
         }
-        let is_excluded =
-            verdict == Verdict::Closed && self.exclude(&worker, "its worker's --port does not answer");
+        let is_excluded = verdict == Verdict::Closed && self.exclude(&worker, ExclusionReason::PortClosed);
         if !is_excluded && matches!(verdict, Verdict::AllLost | Verdict::Closed) {
             tracing::warn!("the map outputs of worker {worker} are lost: it does not answer");
             let reason = "it does not answer".to_owned();
@@ -95,6 +95,10 @@ impl Runner {
                 self.probe_executor(number);
             }
         }
+        if let Some(absence) = self.absences.get_mut(&worker).filter(|_| verdict != Verdict::Lost) {
+            // The driver does not reach it either, so it is no cut between two workers.
+            absence.unread.iter_mut().for_each(|unread| unread.cut = None);
+        }
         self.settle_all(&worker, verdict == Verdict::There);
     }
 
@@ -102,20 +106,29 @@ impl Runner {
     fn exclude_for(&mut self, cuts: Vec<Cut>) {
         for cut in cuts {
             let is_explained = [&cut.reader, &cut.source].iter().any(|end| self.reach.fleet().excludes(end));
-            if !is_explained && let Some(Blame { worker, reason }) = self.health.note(&cut, Instant::now()) {
-                self.exclude(&worker, reason);
+            if !is_explained && let Some(worker) = self.health.note(&cut, Instant::now()) {
+                self.exclude(&worker, ExclusionReason::CutOff);
             }
         }
     }
 
     /// Leaves a worker out with its executors and outputs, unless the application cannot do without it.
-    fn exclude(&mut self, worker: &str, reason: &'static str) -> bool {
+    fn exclude(&mut self, worker: &str, reason: ExclusionReason) -> bool {
         let is_excluded = self.reach.exclude(worker, reason);
-        if is_excluded {
-            self.executors.retain(|_, executor| executor.worker != worker);
-            self.tell(Event::WorkerLost { worker: WorkerKey::from(worker), reason: reason.to_owned() });
-        }
+        self.give_up_excluded();
         is_excluded
+    }
+
+    /// Whoever has excluded a worker, nobody shall wait for its outputs.
+    fn give_up_excluded(&mut self) {
+        let mut exclusions = self.reach.fleet().exclusions().clone();
+        exclusions.retain(|_, exclusion| !exclusion.reason.spares_outputs());
+        let before = std::mem::replace(&mut self.given_up, BTreeSet::from_iter(exclusions.keys().cloned()));
+        for (worker, exclusion) in exclusions.into_iter().filter(|(worker, _)| !before.contains(worker)) {
+            self.executors.retain(|_, executor| executor.worker != worker);
+            let reason = exclusion.reason.in_words().to_owned();
+            self.tell(Event::WorkerLost { worker: WorkerKey::from(worker.as_str()), reason });
+        }
     }
 
     /// It is known whether the outputs are there that could not be read from a worker.
@@ -127,8 +140,16 @@ impl Runner {
     }
 
     fn settle(&mut self, unread: Unread, is_there: bool) {
-        let Unread { attempt: lost, message, reader, .. } = unread;
+        let Unread { attempt: lost, message, reader, cut } = unread;
         match reader {
+            Reader::CachedScan => {
+                // Until one end of a cut is excluded, the table would be made again on the same hosts.
+                let may_pass = cut.is_some_and(|cut| {
+                    self.hosts.contains_key(&cut.source) && !self.given_up.contains(&cut.source)
+                });
+                let failure = if is_there || may_pass { Failure::Interrupted } else { Failure::Fatal };
+                self.tell(Event::Failed { attempt: lost, failure: failure(message) });
+            }
             Reader::Task(attempt) => {
                 let failure = match is_there {
                     true => Failure::Interrupted(message),
@@ -147,6 +168,7 @@ impl Runner {
     }
 
     pub(super) fn fleet(&mut self, hosts: BTreeMap<String, String>) {
+        self.give_up_excluded();
         let executors = self.reach.running();
         let gone: Vec<String> = self.hosts.keys().filter(|w| !hosts.contains_key(*w)).cloned().collect();
         let moved: Vec<JobId> = match self.hosts == hosts {

@@ -5,6 +5,7 @@ mod job;
 mod launches;
 mod looks;
 mod outputs;
+mod sizes;
 
 pub use job::Job;
 
@@ -22,6 +23,7 @@ use crate::driver::reach::Reach;
 use crate::sql::script::summary;
 use allocation::Allocating;
 use firesteel_common::ApplicationId;
+use firesteel_common::exclusion::ExclusionReason;
 use firesteel_engine_core::{
     Action, AttemptId, Event, ExecutorId, Failure, JobId, JobSpec, Policy, Scheduler, TaskId,
 };
@@ -29,7 +31,7 @@ use firesteel_operators::{JobFilter, UpdateOwner};
 use firesteel_runtime::settings::{Compression, Settings};
 use firesteel_runtime::transport::ApplicationChannels;
 use outputs::query_name;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
@@ -59,6 +61,11 @@ pub enum Command {
     Keep {
         job: JobId,
         kept: oneshot::Sender<Option<Vec<KeptOutput>>>,
+    },
+    /// Those outputs are moving: a drain has to wait for these workers only.
+    KeptOn {
+        query: u128,
+        workers: BTreeSet<String>,
     },
     /// Nobody needs the outputs that this run of a query has kept.
     Forget {
@@ -137,10 +144,12 @@ impl Jobs {
             dirs: HashMap::new(),
             compression: settings.compression,
             skew: Skew { bytes_min: settings.skew_bytes_min, factor: settings.skew_factor },
+            task_bytes: settings.task_bytes as u64,
             attempts: HashMap::new(),
             probes: HashMap::new(),
             absences: HashMap::new(),
             health: HealthTracker::default(),
+            given_up: BTreeSet::new(),
             updates: Vec::new(),
             own: commands.downgrade(),
         };
@@ -183,12 +192,15 @@ struct Runner {
     dirs: HashMap<String, (String, String)>,
     compression: Compression,
     skew: Skew,
+    task_bytes: u64,
     attempts: HashMap<AttemptId, RunningAttempt>,
     /// Executors being looked at, with the attempts whose calls broke.
     probes: HashMap<u32, Vec<(AttemptId, String)>>,
     /// Workers being looked at.
     absences: HashMap<String, Absence>,
     health: HealthTracker,
+    /// The excluded workers whose outputs the scheduler has been told to do without.
+    given_up: BTreeSet<String>,
     /// Of accumulators, from jobs that have ended.
     updates: Vec<(Option<u32>, Vec<u8>)>,
     own: mpsc::WeakUnboundedSender<Command>,
@@ -233,6 +245,9 @@ impl Runner {
             }
             Command::Keep { job, kept } => {
                 let _ = kept.send(self.keep(job));
+            }
+            Command::KeptOn { query, workers } => {
+                self.allocating.kept_on.entry(query).and_modify(|known| *known = workers);
             }
             Command::Forget { query } => {
                 self.allocating.kept_on.remove(&query);
@@ -326,11 +341,15 @@ impl Runner {
             }
             Action::Discard { attempt, place } => self.discard(attempt, place),
             Action::ResultReady { attempt } => self.result_ready(attempt),
-            Action::StageReady { job, stage } => self.share_out(job, stage),
+            Action::StageReady { job, stage } => self.size_stage(job, stage),
             Action::StageFinished { job, stage } => {
                 if let Some(job) = self.jobs.get_mut(&job) {
                     job.finished_stages.insert(stage.0);
                     job.changed = true;
+                    let trials = job.trials.remove(&stage.0).unwrap_or_default();
+                    for worker in self.health.note_stage(trials, Instant::now()) {
+                        self.reach.exclude(&worker, ExclusionReason::FailsTasks);
+                    }
                 }
             }
             Action::JobFinished { job } => self.changed(job),

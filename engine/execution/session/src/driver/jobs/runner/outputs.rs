@@ -47,10 +47,9 @@ impl Runner {
         let job = self.jobs.get_mut(&id)?;
         let mut kept = Vec::new();
         let mut not_kept: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for (&stage, shape) in &job.graph.stages {
+        for &stage in job.graph.stages.keys() {
             let is_result = job.graph.results.contains(&stage);
-            let more = job.shares.get(&stage).map_or(0, |shares| shares.more.len() as u32);
-            for task in 0..shape.tasks + more {
+            for task in 0..job.task_count(stage) {
                 let output = self.scheduler.output(TaskId { job: id, stage: StageId(stage), task });
                 let (attempt, worker) = match output {
                     Some((attempt, Output { place: Place::Worker(worker), .. })) => {

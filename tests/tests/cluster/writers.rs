@@ -1,0 +1,99 @@
+//! The numbers of tasks and of files follow the bytes that are written, not the cores that write them.
+
+use firesteel_tests::cluster::Cluster;
+use firesteel_tests::hosts::{parquet_files, run_locally};
+use firesteel_tests::status::{named_application, stages};
+
+const ROWS: u64 = 90_000;
+
+/// Writes the query's rows over the table `source`, and returns the number of files. The rows keep their sum.
+fn files_written(
+    cluster: &Cluster,
+    dialect: &str,
+    query: &str,
+    partitioned_by: &str,
+    flags: &[&str],
+) -> usize {
+    let source = cluster.dir().join("source");
+    let target = cluster.dir().join("target");
+    let _ = std::fs::remove_dir_all(&target);
+    let (from, to) = (source.display(), target.display());
+    let script = match dialect {
+        "spark" => format!(
+            "CREATE TEMPORARY VIEW source USING parquet OPTIONS (path '{from}');
+             DROP TABLE IF EXISTS target;
+             CREATE TABLE target USING parquet {partitioned_by} LOCATION '{to}' AS {query};
+             SELECT count(*) AS n, sum(id) AS s FROM parquet.`{to}`;"
+        ),
+        _ => format!(
+            "CREATE EXTERNAL TABLE source STORED AS PARQUET LOCATION '{from}/';
+             COPY ({query}) TO '{to}/' STORED AS PARQUET {partitioned_by};
+             SELECT count(*) AS n, sum(id) AS s FROM '{to}/';"
+        ),
+    };
+    let dialect = format!("--dialect={dialect}");
+    let usual =
+        [&dialect, "--num-executors=3", "--executor-cores=2", "--conf=firesteel.scan.bytesPerPartition=32k"];
+    let small = ["--conf=spark.sql.files.openCostInBytes=0"];
+    let result =
+        cluster.csv("client", &cluster.script("write.sql", &script), &[&usual, &small[..], flags].concat());
+    assert!(result.ends_with(&format!("n,s\n{ROWS},{}\n", ROWS * (ROWS - 1) / 2)), "{query}: {result}");
+    parquet_files(&target)
+}
+
+fn cluster_with_source() -> Cluster {
+    let cluster = Cluster::start(3, 2);
+    for file in 0..6 {
+        let rows = format!("SELECT value AS id, value % 30 AS day FROM range({file}, {ROWS}, 6)");
+        run_locally(&format!("COPY ({rows}) TO '{}/source/{file}.parquet'", cluster.dir().display()));
+    }
+    cluster
+}
+
+#[test]
+fn few_rows_make_few_files_and_a_large_partition_has_several_writers() {
+    let cluster = cluster_with_source();
+    let by_day = "PARTITIONED BY (day)";
+    let grouped = "SELECT id, day, count(*) AS n FROM source GROUP BY id, day";
+    for dialect in ["spark", "firesteel"] {
+        assert_eq!(files_written(&cluster, dialect, grouped, by_day, &[]), 30, "{dialect}");
+        assert_eq!(files_written(&cluster, dialect, "SELECT * FROM source", by_day, &[]), 30, "{dialect}");
+        // DataFusion's `minimum_parallel_output_files` has a writer deal its rows to two.
+        assert_eq!(
+            files_written(&cluster, dialect, grouped, "", &[]),
+            if dialect == "spark" { 1 } else { 2 }
+        );
+
+        let one_day = "SELECT id, day / 100 > 1 AS day FROM source";
+        let files =
+            files_written(&cluster, dialect, one_day, by_day, &["--conf=firesteel.staged.bytesPerTask=200k"]);
+        assert!((3..20).contains(&files), "{dialect}: {files}");
+    }
+    assert_eq!(files_written(&cluster, "spark", "SELECT /*+ REPARTITION(2) */ * FROM source", "", &[]), 2);
+}
+
+#[test]
+fn merged_tasks_give_the_rows_of_the_planned_ones() {
+    let cluster = cluster_with_source();
+    let script = format!(
+        "CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION '{}/source/';
+         SELECT count(*), count(a.id), count(b.id) FROM t a FULL JOIN t b ON a.id = b.id * 2;
+         SELECT count(*), sum(n * n) FROM (SELECT id % 1000, count(*) AS n FROM t GROUP BY 1);
+         SELECT sum(id * place) FROM (SELECT id, rank() OVER (PARTITION BY day ORDER BY id) AS place FROM t);
+         SELECT count(*) FROM t WHERE id + 1 NOT IN (SELECT id FROM t WHERE day < 10);
+         SELECT count(*), max(n) FROM (SELECT id, count(*) AS n FROM t WHERE id % 7 > 7 GROUP BY id);",
+        cluster.dir().display()
+    );
+    let run = |mode: &str| {
+        let script = cluster.script(&format!("{mode}.sql"), &script);
+        let mode = format!("--conf=firesteel.execution.mode={mode}");
+        let many_tasks =
+            ["--conf=firesteel.scan.bytesPerPartition=4k", "--conf=firesteel.staged.maxTasks=24"];
+        cluster.csv("client", &script, &[&["--num-executors=2", &mode], &many_tasks[..]].concat())
+    };
+    assert_eq!(run("staged"), run("pipelined"));
+
+    let status = named_application(&cluster, "staged.sql");
+    let tasks = Vec::from_iter(stages(&status).filter_map(|stage| stage["task_count"].as_u64()));
+    assert!(tasks.contains(&24) && tasks.iter().any(|count| (2..12).contains(count)), "{status:#}");
+}
