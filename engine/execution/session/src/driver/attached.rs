@@ -11,8 +11,12 @@ use firesteel_runtime::transport::{ApplicationChannels, InvalidToken};
 use firesteel_security::ApplicationSecurity;
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
+use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
+
+/// Masters of an older release never answer an exclusion.
+const EXCLUSION_PATIENCE: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
 pub struct Attached {
@@ -144,9 +148,23 @@ impl Attached {
         let _ = self.view.clone().wait_for(are_gone).await;
     }
 
+    /// The masters take none from an application that has ended, and operators would never see it. An executor with notice shows that they
+    /// have heard.
+    async fn wait_for_exclusions(&self) {
+        let Line::Master(link) = &self.line else { return };
+        let excluded = link.wish.borrow().as_ref().map(|wish| wish.excluded.clone()).unwrap_or_default();
+        let have_heard = |view: &MasterView| {
+            let mut staying =
+                view.executors.iter().flatten().filter(|e| !e.state.is_final() && !e.has_notice);
+            !staying.any(|executor| excluded.iter().any(|worker| worker.worker_id == executor.worker))
+        };
+        let _ = tokio::time::timeout(EXCLUSION_PATIENCE, self.view.clone().wait_for(have_heard)).await;
+    }
+
     /// Ends the application with a word on why.
     pub fn finish<'a>(&'a self, success: bool, message: &'a str) -> BoxFuture<'a, Result<(), LinkError>> {
         Box::pin(async move {
+            self.wait_for_exclusions().await;
             match &self.line {
                 Line::Master(link) => return link.finish(success, message).await,
                 Line::Local(local) if success => local.report(ApplicationState::Finished, message),
@@ -159,6 +177,7 @@ impl Attached {
     /// Returns once a master has the picture of the jobs as they are now. `failure`: a script's exception, or nothing.
     pub fn report(&self, failure: String) -> BoxFuture<'_, Result<(), LinkError>> {
         Box::pin(async move {
+            self.wait_for_exclusions().await;
             match &self.line {
                 Line::Master(link) => drop(link.tell(BTreeMap::new(), failure).await?),
                 Line::Local(local) => local.report(ApplicationState::Running, ""),

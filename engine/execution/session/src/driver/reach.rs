@@ -151,6 +151,7 @@ impl Reach {
     pub fn exclude(&self, worker: &str, reason: ExclusionReason) -> bool {
         let Some(time) = self.fleet().exclude(worker, reason) else { return false };
         tracing::warn!("worker {worker} is excluded for {} s: {}", time.as_secs(), reason.in_words());
+        self.report();
         self.0.changed.notify_one();
 
         let shared = Arc::downgrade(&self.0);

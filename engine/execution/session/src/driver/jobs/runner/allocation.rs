@@ -64,6 +64,7 @@ impl Runner {
         if !is_elastic {
             return;
         }
+        self.tell_exclusions();
         self.retire();
         let (running, waiting) = self.scheduler.running_and_waiting();
         let (now, own) = (Instant::now(), &mut self.allocating);
@@ -96,12 +97,6 @@ impl Runner {
             has_more_than_least = has_queries || allocator.wanted() > rules.min;
         }
         fleet.release(&released, now);
-        let excluded =
-            Vec::from_iter(fleet.exclusions().iter().map(|(worker, exclusion)| v1::ExcludedWorker {
-                worker_id: worker.clone(),
-                reason: exclusion.reason.code().to_owned(),
-                seconds: exclusion.time.as_secs() as u32,
-            }));
         drop(fleet);
         own.is_pending = has_more_than_least || has_drains || !own.retiring.is_empty();
         let (wanted, vacated) = (own.allocator.as_ref().map(Allocator::wanted), own.vacated());
@@ -109,11 +104,25 @@ impl Runner {
             wish.maximum = wanted.or(wish.maximum);
             wish.released.extend(&released);
             wish.vacated = vacated;
-            wish.excluded = excluded;
         });
         for number in released {
             self.executors.remove(&number);
             self.tell(Event::ExecutorGivenBack(ExecutorId(number)));
+        }
+    }
+
+    pub(super) fn tell_exclusions(&self) {
+        let fleet = self.reach.fleet();
+        let excluded =
+            Vec::from_iter(fleet.exclusions().iter().map(|(worker, exclusion)| v1::ExcludedWorker {
+                worker_id: worker.clone(),
+                reason: exclusion.reason.code().to_owned(),
+                seconds: exclusion.time.as_secs() as u32,
+            }));
+        drop(fleet);
+        let takes_wishes = self.allocating.attached.view.borrow().is_elastic;
+        if takes_wishes {
+            self.allocating.attached.wish(|wish| wish.excluded = excluded);
         }
     }
 

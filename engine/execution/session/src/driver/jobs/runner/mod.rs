@@ -349,6 +349,8 @@ impl Runner {
                     let trials = job.trials.remove(&stage.0).unwrap_or_default();
                     for worker in self.health.note_stage(trials, Instant::now()) {
                         self.reach.exclude(&worker, ExclusionReason::FailsTasks);
+                        // The application may end with this stage.
+                        self.tell_exclusions();
                     }
                 }
             }
