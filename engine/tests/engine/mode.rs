@@ -109,6 +109,6 @@ fn stages_have_whole_waves_of_tasks() {
     assert_eq!(stage_tasks(0, 128, 4, 1000), 4);
     assert_eq!(stage_tasks(128 * 9, 128, 4, 1000), 12);
     assert_eq!(stage_tasks(u64::MAX, 1, 4, 1000), 100_000);
-    assert_eq!(stage_tasks(1 << 40, 128, 64, 10), 64, "no slot stays empty for a limit");
+    assert_eq!(stage_tasks(1 << 30, 128, 64, 10), 64, "no slot stays empty for a limit");
     assert_eq!(stage_tasks(1, 0, 0, 0), 1);
 }

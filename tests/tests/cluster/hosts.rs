@@ -38,8 +38,9 @@ enum Fault {
 
 /// `FIRESTEEL_TEST_AILING_HOST` chooses another host than `usual`.
 fn survives(mode: &str, usual: usize, fault: Fault, reason: ExclusionReason) {
-    const ROWS: u64 = 60_000;
     const FILES: u64 = 8;
+    // A starved host would be done with few.
+    let rows = if reason == ExclusionReason::Slow { 60_000 } else { 6_000 };
     let ailing = std::env::var("FIRESTEEL_TEST_AILING_HOST").map_or(usual, |host| host.parse().unwrap());
     let Some(hosts) = hosts(4, 1) else { return };
     let signals = hold::signals(&hosts.cluster, "signals");
@@ -48,7 +49,7 @@ fn survives(mode: &str, usual: usize, fault: Fault, reason: ExclusionReason) {
            (SELECT v, count(*) AS n FROM t WHERE test_hold(k, 1, '{}') >= 0 GROUP BY v);",
         signals.display()
     );
-    let script = hosts.cluster.script("ailing.sql", &(hosts.sparse_table(ROWS, FILES, GIB / 8) + &query));
+    let script = hosts.cluster.script("ailing.sql", &(hosts.sparse_table(rows, FILES, GIB / 8) + &query));
 
     if let Fault::FromTheStart(strike) = fault {
         strike(&hosts, ailing);
@@ -56,9 +57,14 @@ fn survives(mode: &str, usual: usize, fault: Fault, reason: ExclusionReason) {
     }
     let mode = format!("--conf=firesteel.execution.mode={mode}");
     let flags = ["--num-executors=4", "-o", "csv", "--conf=firesteel.test.functions=true", &mode];
-    // Copies of slow tasks would hide a host that is stuck.
-    let submitted =
-        Started::of(hosts.cluster.submit(flags).arg("--conf=firesteel.speculation=false").arg(&script));
+    // Copies of slow tasks would hide a host that is stuck, and small outputs would cross no cut.
+    let submitted = Started::of(
+        hosts
+            .cluster
+            .submit(flags)
+            .args(["--conf=firesteel.speculation=false", "--conf=firesteel.shuffle.inlineSize=0"])
+            .arg(&script),
+    );
     if let Fault::UnderWay(strike) = fault {
         hold::wait(&hosts.cluster, &signals, 4);
         strike(&hosts, ailing);
@@ -66,7 +72,7 @@ fn survives(mode: &str, usual: usize, fault: Fault, reason: ExclusionReason) {
     }
 
     let run = submitted.finish();
-    assert_eq!(run.stdout, format!("groups,n\n{ROWS},{}\n", ROWS * FILES), "{}", run.stderr);
+    assert_eq!(run.stdout, format!("groups,n\n{rows},{}\n", rows * FILES), "{}", run.stderr);
     let named = format!("host {} ", hosts.cluster.lab().address(ailing));
     let exclusions =
         Vec::from_iter(run.stderr.lines().filter(|line| line.contains("gets no tasks for 5 minutes")));

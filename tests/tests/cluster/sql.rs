@@ -277,12 +277,12 @@ fn results_larger_than_the_buffer_stream_through() {
 /// Over 16 MiB of the result have reached the driver when the last rows stand still.
 #[test]
 fn an_executor_killed_while_it_sends_a_large_result_ends_no_query() {
-    const ROWS: usize = 200_000;
+    const ROWS: usize = 40_000;
     let cluster = Cluster::start(2, 1);
     let signals = firesteel_tests::hold::signals(&cluster, "signals");
     let sql = format!(
         "SELECT test_hold(value, {ROWS} - 1, '{}') AS n,
-                repeat(CAST(value % 10 AS VARCHAR), 200) AS text FROM range({ROWS})",
+                repeat(CAST(value % 10 AS VARCHAR), 700) AS text FROM range({ROWS})",
         signals.display()
     );
     let script = cluster.script("large.sql", &sql);
