@@ -72,6 +72,30 @@ fn few_rows_make_few_files_and_a_large_partition_has_several_writers() {
     assert_eq!(files_written(&cluster, "spark", "SELECT /*+ REPARTITION(2) */ * FROM source", "", &[]), 2);
 }
 
+/// DataFusion writes this format, and would choose its writers by bytes.
+#[test]
+fn a_repartition_decides_the_files_of_a_format_that_spark_lacks() {
+    let cluster = cluster_with_source();
+    let directory = cluster.dir().display();
+    let script = format!(
+        "INSERT OVERWRITE DIRECTORY '{directory}/target' USING arrow
+         SELECT /*+ REPARTITION(1) */ * FROM parquet.`{directory}/source`"
+    );
+    let flags = [
+        "--dialect=spark",
+        "--conf=firesteel.scan.bytesPerPartition=32k",
+        "--conf=spark.sql.files.openCostInBytes=0",
+    ];
+    cluster.csv("client", &cluster.script("arrow.sql", &script), &flags);
+
+    let files =
+        std::fs::read_dir(cluster.dir().join("target")).unwrap().map(|file| file.unwrap().file_name());
+    let files = Vec::from_iter(
+        files.filter_map(|name| name.into_string().ok()).filter(|name| name.ends_with(".arrow")),
+    );
+    assert!(!files.is_empty() && files.iter().all(|name| name.starts_with("part-00000-")), "{files:?}");
+}
+
 #[test]
 fn merged_tasks_give_the_rows_of_the_planned_ones() {
     let cluster = cluster_with_source();

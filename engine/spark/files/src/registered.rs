@@ -80,7 +80,8 @@ pub async fn write(
 
 /// What the format requires comes before what `repartition` and `sortWithinPartitions` ask for.
 fn combined(mut required: Arrangement, asked: Arrangement) -> Arrangement {
-    if required.spread == Spread::Any {
+    let yields = matches!(required.spread, Spread::Any | Spread::Rebalanced(_));
+    if yields && asked.spread != Spread::Free {
         required.spread = asked.spread;
     }
     required.order.extend(asked.order);
