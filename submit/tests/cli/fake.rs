@@ -50,6 +50,8 @@ pub struct State {
     /// The offsets at which logs were asked for.
     pub offsets: Mutex<Vec<u64>>,
     pub warehouse: Mutex<String>,
+    /// Of its living worker.
+    pub exclusions: Mutex<Vec<firesteel_proto::v1::WorkerExclusion>>,
     /// What it says about who leads, and its ticket.
     role: Mutex<WhoLeadsResponse>,
     /// Who leads once this master has been asked.
@@ -81,6 +83,7 @@ impl Fake {
             stderr: watch::Sender::default(),
             seen: watch::Sender::default(),
             offsets: Mutex::default(),
+            exclusions: Mutex::default(),
             warehouse: Mutex::default(),
             role: Mutex::new(WhoLeadsResponse { leading: true, ticket: 41, ..Default::default() }),
             next_leader: Mutex::default(),
@@ -462,7 +465,7 @@ impl Client for State {
             heartbeat_age_ms: Some(900),
             cpu_percent: 12.5,
             memory_used_mib: 2048,
-            exclusions: Vec::new(),
+            exclusions: self.exclusions.lock().unwrap().clone(),
             disk: Some(DiskSpace { total_bytes: 100 << 30, free_bytes: 80 << 30, ..Default::default() }),
             sandbox: Some(Sandbox { label: "namespaces+cgroup".into(), ..Default::default() }),
             equipment: Some(Equipment {

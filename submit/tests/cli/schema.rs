@@ -214,6 +214,12 @@ async fn applications_and_workers_are_as_their_schemas_say() {
     let masters = schema("masters.json");
     check(&masters, &masters, &json(&["masters", "-o", "json"]).await, "masters");
     let worker = schema("worker.json");
+    let exclusion = firesteel_proto::v1::WorkerExclusion {
+        application_id: ID.into(),
+        reason: "stuck".into(),
+        until_ms: 1,
+    };
+    fake.state.exclusions.lock().unwrap().push(exclusion);
     let workers = json(&["workers", "-o", "json"]).await;
     assert_eq!(workers.as_array().unwrap().len(), 2);
     for item in workers.as_array().unwrap() {

@@ -166,7 +166,7 @@ pub fn any_command(random: &mut Random, run: &mut Run, at_ms: u64) -> Option<Com
                 at_ms,
             }
         }
-        12..18 if random.below(6) == 0 => {
+        12..18 if at_ms.is_multiple_of(12) => {
             let (application, worker) =
                 (any_process(random, state)?.application().clone(), worker_id(random.below(9)));
             let exclusion = firesteel_master_core::Exclusion {
