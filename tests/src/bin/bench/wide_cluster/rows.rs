@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 /// The first is what the others are compared with.
 const SHAPES: [Shape; 3] = [Shape { hosts: 2, cores: 1 }, WIDE, Shape { hosts: 32, cores: 1 }];
-/// At scale 1. They are a little over 2 GB as Parquet, and as Arrow.
+/// At scale 1. They take 2.7 GB in memory, and 1.7 GiB as Parquet.
 const ROWS: f64 = 20e6;
 const FILES: u64 = 20;
 
