@@ -3,6 +3,7 @@
 use firesteel_common::exclusion::ExclusionReason;
 use firesteel_tests::cluster::{Cluster, Started, binary};
 use firesteel_tests::hosts::{Hosts, run_locally};
+use firesteel_tests::procs::wait_for;
 use firesteel_tests::{hold, not_tested};
 use std::time::Duration;
 
@@ -38,9 +39,8 @@ enum Fault {
 
 /// `FIRESTEEL_TEST_AILING_HOST` chooses another host than `usual`.
 fn survives(mode: &str, usual: usize, fault: Fault, reason: ExclusionReason) {
+    const ROWS: u64 = 6_000;
     const FILES: u64 = 8;
-    // A starved host would be done with few.
-    let rows = if reason == ExclusionReason::Slow { 60_000 } else { 6_000 };
     let ailing = std::env::var("FIRESTEEL_TEST_AILING_HOST").map_or(usual, |host| host.parse().unwrap());
     let Some(hosts) = hosts(4, 1) else { return };
     let signals = hold::signals(&hosts.cluster, "signals");
@@ -49,7 +49,7 @@ fn survives(mode: &str, usual: usize, fault: Fault, reason: ExclusionReason) {
            (SELECT v, count(*) AS n FROM t WHERE test_hold(k, 1, '{}') >= 0 GROUP BY v);",
         signals.display()
     );
-    let script = hosts.cluster.script("ailing.sql", &(hosts.sparse_table(rows, FILES, GIB / 8) + &query));
+    let script = hosts.cluster.script("ailing.sql", &(hosts.sparse_table(ROWS, FILES, GIB / 8) + &query));
 
     if let Fault::FromTheStart(strike) = fault {
         strike(&hosts, ailing);
@@ -68,11 +68,18 @@ fn survives(mode: &str, usual: usize, fault: Fault, reason: ExclusionReason) {
     if let Fault::UnderWay(strike) = fault {
         hold::wait(&hosts.cluster, &signals, 4);
         strike(&hosts, ailing);
+        if reason == ExclusionReason::Slow {
+            // Or it might be done with its few rows before it is found.
+            wait_for("an exclusion", Duration::from_secs(90), || {
+                let metrics = hosts.cluster.get(&hosts.cluster.ui(), "/metrics")?;
+                metrics.contains("firesteel_worker_exclusions{").then_some(()).ok_or(String::new())
+            });
+        }
         hold::go(&signals);
     }
 
     let run = submitted.finish();
-    assert_eq!(run.stdout, format!("groups,n\n{rows},{}\n", rows * FILES), "{}", run.stderr);
+    assert_eq!(run.stdout, format!("groups,n\n{ROWS},{}\n", ROWS * FILES), "{}", run.stderr);
     let named = format!("host {} ", hosts.cluster.lab().address(ailing));
     let exclusions =
         Vec::from_iter(run.stderr.lines().filter(|line| line.contains("gets no tasks for 5 minutes")));
