@@ -4,6 +4,7 @@ use firesteel_common::exclusion::ExclusionReason;
 use firesteel_tests::cluster::{Cluster, Started, binary};
 use firesteel_tests::hosts::{Hosts, run_locally};
 use firesteel_tests::procs::wait_for;
+use firesteel_tests::status::{items, named_application};
 use firesteel_tests::{hold, not_tested};
 use std::time::Duration;
 
@@ -44,9 +45,12 @@ fn survives(mode: &str, usual: usize, fault: Fault, reason: ExclusionReason) {
     let ailing = std::env::var("FIRESTEEL_TEST_AILING_HOST").map_or(usual, |host| host.parse().unwrap());
     let Some(hosts) = hosts(4, 1) else { return };
     let signals = hold::signals(&hosts.cluster, "signals");
+    let start = hold::signals(&hosts.cluster, "start");
     let query = format!(
-        "SELECT count(*) AS groups, sum(n) AS n FROM
+        "SELECT test_hold(k, 1, '{}') AS k FROM (VALUES (1)) AS one(k);
+         SELECT count(*) AS groups, sum(n) AS n FROM
            (SELECT v, count(*) AS n FROM t WHERE test_hold(k, 1, '{}') >= 0 GROUP BY v);",
+        start.display(),
         signals.display()
     );
     let script = hosts.cluster.script("ailing.sql", &(hosts.sparse_table(ROWS, FILES, GIB / 8) + &query));
@@ -65,6 +69,13 @@ fn survives(mode: &str, usual: usize, fault: Fault, reason: ExclusionReason) {
             .args(["--conf=firesteel.speculation=false", "--conf=firesteel.shuffle.inlineSize=0"])
             .arg(&script),
     );
+    // A query does not wait long for executors that start late, and would never meet the ailing host.
+    wait_for("all executors", Duration::from_secs(60), || {
+        let status = named_application(&hosts.cluster, "ailing.sql");
+        let running = items(&status, "executors").filter(|executor| executor["state"] == "RUNNING").count();
+        if running == 4 { Ok(()) } else { Err(status.to_string()) }
+    });
+    hold::go(&start);
     if let Fault::UnderWay(strike) = fault {
         hold::wait(&hosts.cluster, &signals, 4);
         strike(&hosts, ailing);
@@ -79,7 +90,7 @@ fn survives(mode: &str, usual: usize, fault: Fault, reason: ExclusionReason) {
     }
 
     let run = submitted.finish();
-    assert_eq!(run.stdout, format!("groups,n\n{ROWS},{}\n", ROWS * FILES), "{}", run.stderr);
+    assert_eq!(run.stdout, format!("k\n1\n\ngroups,n\n{ROWS},{}\n", ROWS * FILES), "{}", run.stderr);
     let named = format!("host {} ", hosts.cluster.lab().address(ailing));
     let exclusions =
         Vec::from_iter(run.stderr.lines().filter(|line| line.contains("gets no tasks for 5 minutes")));
