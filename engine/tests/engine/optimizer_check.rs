@@ -593,6 +593,12 @@ fn queries_that_once_differed_give_the_same_rows() {
             "SELECT sum(a), sum(q) FROM (SELECT a, (a + b) / a AS q FROM \
              (SELECT DISTINCT ON (id) id AS a, id AS b FROM t0 ORDER BY id) r WHERE a <> 0) g",
         ),
+        (36160, "SELECT id FROM t0 WHERE id > 0 AND 'a' ~ '^[0-9]+$' AND CAST('a' AS BIGINT) > 9"),
+        (
+            36160,
+            "SELECT a.id FROM t0 a JOIN (VALUES (0)) r(c) \
+             ON a.id IS NOT DISTINCT FROM r.c AND ('a' ~ '^[0-9]+$' AND CAST('a' AS BIGINT) > 9)",
+        ),
         (12105, "SELECT last_value(k ORDER BY id) FROM (SELECT * FROM t1 ORDER BY id LIMIT 11) s"),
     ];
     block_on(async move {

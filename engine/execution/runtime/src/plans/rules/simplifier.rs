@@ -228,11 +228,22 @@ fn guards_a_failing_constant(expr: &Expr) -> bool {
 
     let mut has_constant_guard = false;
     let _never_fails = expr.apply_children(|first| {
-        has_constant_guard =
-            !first.exists(|part| Ok(part.try_as_col().is_some() || is_failing_cast(part)))?;
+        has_constant_guard = has_constant_condition(first);
         Ok(TreeNodeRecursion::Stop)
     });
     has_constant_guard && expr.exists(|part| Ok(is_failing_cast(part))).unwrap_or(false)
+}
+
+/// One constant may decide a whole chain of `AND` or `OR`, wherever it stands in it.
+#[recursive::recursive]
+fn has_constant_condition(guard: &Expr) -> bool {
+    match guard {
+        Expr::BinaryExpr(BinaryExpr { left, op: Operator::And | Operator::Or, right }) => {
+            has_constant_condition(right) || has_constant_condition(left)
+        }
+        Expr::Not(condition) => has_constant_condition(condition),
+        _ => !guard.exists(|part| Ok(part.try_as_col().is_some() || is_failing_cast(part))).unwrap_or(true),
+    }
 }
 
 fn is_failing_cast(expr: &Expr) -> bool {
