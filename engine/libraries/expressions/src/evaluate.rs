@@ -37,6 +37,10 @@ impl LazyExpr {
         Self { kind, operands, field }
     }
 
+    pub fn is_conjunction(&self) -> bool {
+        matches!(self.kind, LazyKind::And | LazyKind::AllTrue)
+    }
+
     fn case(&self, batch: &RecordBatch) -> Result<ArrayRef> {
         let mut choices = Choices::new(batch, self.field.data_type());
         for branch in self.operands.chunks(2) {

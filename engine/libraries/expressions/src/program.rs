@@ -1,6 +1,6 @@
 //! `program(text, bytes, argument, …)`: a compiled body on its way to executors. The text is for those who read a plan.
 
-use crate::evaluate::with_lazy_operands;
+use crate::evaluate::{LazyExpr, with_lazy_operands};
 use crate::lazy;
 use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
 use datafusion::arrow::compute::cast;
@@ -11,10 +11,10 @@ use datafusion::common::{ScalarValue, internal_datafusion_err, internal_err};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SessionStateBuilder, TaskContext};
 use datafusion::logical_expr::{
-    ColumnarValue, Expr, HigherOrderUDF, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl,
-    Signature, Volatility, lit,
+    ColumnarValue, Expr, HigherOrderUDF, Operator, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF,
+    ScalarUDFImpl, Signature, Volatility, lit,
 };
-use datafusion::physical_expr::expressions::Literal;
+use datafusion::physical_expr::expressions::{self, BinaryExpr, Column, LambdaExpr, Literal};
 use datafusion::physical_expr::{PhysicalExprRef, ScalarFunctionExpr};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion_proto::physical_plan::DefaultPhysicalExtensionCodec;
@@ -90,6 +90,59 @@ fn with_bytes_of_programs(body: PhysicalExprRef) -> Result<PhysicalExprRef> {
         part.with_new_children(arguments).map(Transformed::yes)
     })?;
     Ok(body.data)
+}
+
+/// Conditions that are all true wherever a predicate is: the operands of its `AND`s, also of the lazy ones in a program. Taken out of
+/// their order, they may fail for rows for which the predicate does not.
+pub fn conjuncts(predicate: &PhysicalExprRef, schema: &Schema) -> Result<Vec<PhysicalExprRef>> {
+    let mut found = Vec::new();
+    let mut open = vec![Arc::clone(predicate)];
+    while let Some(part) = open.pop() {
+        let is_and = part.downcast_ref::<BinaryExpr>().is_some_and(|binary| *binary.op() == Operator::And)
+            || part.downcast_ref::<LazyExpr>().is_some_and(LazyExpr::is_conjunction);
+        if is_and {
+            open.extend(part.children().into_iter().rev().cloned());
+        } else if let Some(body) = inlined(&part, schema)? {
+            open.push(body);
+        } else {
+            found.push(part);
+        }
+    }
+    Ok(found)
+}
+
+/// The body of a call of a program, with the arguments in the place of the parameters. `None` for other expressions, and for a body
+/// with a lambda, whose variables are numbered by the parameters.
+fn inlined(expr: &PhysicalExprRef, schema: &Schema) -> Result<Option<PhysicalExprRef>> {
+    let Some(call) = expr.downcast_ref::<ScalarFunctionExpr>() else { return Ok(None) };
+    let (Some(function), [_, bytes, arguments @ ..]) =
+        (call.fun().inner().downcast_ref::<ProgramFunction>(), call.args())
+    else {
+        return Ok(None);
+    };
+    let decoded;
+    let program = match (&function.source, bytes.downcast_ref().map(Literal::value)) {
+        (Source::Planned { program, .. }, _) => program,
+        (Source::Sent(decoder), Some(ScalarValue::Binary(Some(bytes)))) => {
+            decoded = decoder.program(bytes, call.config_options())?;
+            &decoded
+        }
+        (Source::Sent(_), _) => return Ok(None),
+    };
+    if program.body.exists(|part| Ok(part.is::<LambdaExpr>()))? {
+        return Ok(None);
+    }
+
+    let body = Arc::clone(&program.body).transform_up(|part| {
+        let Some(index) = part.downcast_ref().map(Column::index) else { return Ok(Transformed::no(part)) };
+        let (Some(argument), Some(parameter)) =
+            (arguments.get(index), program.parameters.fields().get(index))
+        else {
+            return internal_err!("a program lacks its argument {index}");
+        };
+        expressions::cast(Arc::clone(argument), schema, parameter.data_type().clone()).map(Transformed::yes)
+    })?;
+    Ok(Some(body.data))
 }
 
 /// Lets a task read programs. They can call the functions that the builder has by now.

@@ -1,7 +1,10 @@
 //! The build side of a broadcast join is fetched and built once for all tasks of an executor.
+//!
+//! A range join shares only the rows. A nested loop shares nothing: it compares each of them with all of a task's rows anyway.
 
 use super::build::BuildSide;
 use super::{Building, TABLE_ROW_BYTES, shared, words};
+use crate::bounded::Plan;
 use crate::fallback::Batches;
 use crate::spill::{Gathered, Spills};
 use datafusion::error::{DataFusionError, Result};
@@ -35,7 +38,7 @@ pub struct TaskBroadcasts {
 pub(super) enum Broadcast {
     Table {
         side: Arc<BuildSide>,
-        _memory: Gathered,
+        rows: Gathered,
     },
     /// Each task builds its table from them.
     Rows(Gathered),
@@ -45,15 +48,33 @@ pub(super) enum Broadcast {
 
 /// The rows of the task that has begun to read them. Its operators can run only once, so it goes on with these.
 pub(super) struct Begun {
-    join: Weak<HashJoinExec>,
+    join: Weak<dyn ExecutionPlan>,
     rows: Mutex<Option<Batches>>,
 }
 
+impl Broadcast {
+    /// For a task that builds a table of its own.
+    pub fn rows_for(&self, join: &Plan, spills: &Spills) -> Result<Batches> {
+        match self {
+            Self::Table { rows, .. } | Self::Rows(rows) => {
+                Ok(futures::stream::iter(rows.batches.clone()).map(Ok).boxed())
+            }
+            Self::TooLarge(begun) => begun.take_for(join).map_or_else(|| build_input(join, spills), Ok),
+        }
+    }
+}
+
+fn build_input(join: &Plan, spills: &Spills) -> Result<Batches> {
+    Ok(join.children()[0].execute(0, Arc::clone(&spills.context))?.boxed())
+}
+
 impl Begun {
-    pub fn take_for(&self, join: &Arc<HashJoinExec>) -> Option<Batches> {
+    fn take_for(&self, join: &Plan) -> Option<Batches> {
         let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
         // Those of a task that has been cancelled would hold memory until the stage ends.
-        rows.take_if(|_| self.join.as_ptr() == Arc::as_ptr(join) || self.join.strong_count() == 0)
+        rows.take_if(|_| {
+            std::ptr::addr_eq(self.join.as_ptr(), Arc::as_ptr(join)) || self.join.strong_count() == 0
+        })
     }
 }
 
@@ -81,11 +102,12 @@ impl BroadcastCache {
     pub(super) async fn get(
         &self,
         name: &str,
-        join: &Arc<HashJoinExec>,
+        join: &Plan,
         spills: &Spills,
         uses_words: bool,
     ) -> Result<(Arc<Broadcast>, Lease)> {
-        let keys = Vec::from_iter(join.on().iter().map(|(key, _)| key));
+        let on = join.downcast_ref::<HashJoinExec>().map(HashJoinExec::on);
+        let keys = Vec::from_iter(on.into_iter().flatten().map(|(key, _)| key));
         let key = format!("{name} {keys:?} {uses_words}");
         let lease = {
             let mut entries = self.entries();
@@ -107,8 +129,8 @@ impl BroadcastCache {
     }
 }
 
-async fn read(join: Arc<HashJoinExec>, spills: Spills, uses_words: bool) -> Result<Broadcast> {
-    let mut input = join.left().execute(0, Arc::clone(&spills.context))?.boxed();
+async fn read(join: Plan, spills: Spills, uses_words: bool) -> Result<Broadcast> {
+    let mut input = build_input(&join, &spills)?;
     let mut rows = Gathered::new(&spills, TABLE_ROW_BYTES);
     if !rows.fill(&mut input).await? {
         let rows = Mutex::new(Some(rows.into_stream().chain(input).boxed()));
@@ -117,9 +139,10 @@ async fn read(join: Arc<HashJoinExec>, spills: Spills, uses_words: bool) -> Resu
 
     if uses_words
         && rows.rows >= SHARED_TABLE_ROWS_MIN
-        && let Some(side) = words(&join, &mut rows)?
+        && let Some(join) = join.downcast_ref()
+        && let Some(side) = words(join, &mut rows)?
     {
-        return Ok(Broadcast::Table { side, _memory: rows });
+        return Ok(Broadcast::Table { side, rows });
     }
     rows.budget.reservation.resize(rows.held_bytes() - rows.rows * TABLE_ROW_BYTES);
     Ok(Broadcast::Rows(rows))

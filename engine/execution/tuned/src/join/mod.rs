@@ -147,19 +147,14 @@ impl SpillingJoinExec {
         let held = Arc::clone(&self.lease);
         shared(async move {
             let GraceJoin { join, spills, .. } = &builder.grace;
-            let (broadcast, lease) = broadcasts.cache.get(&name, join, spills, uses_words).await?;
+            let planned: Arc<dyn ExecutionPlan> = Arc::<HashJoinExec>::clone(join);
+            let (broadcast, lease) = broadcasts.cache.get(&name, &planned, spills, uses_words).await?;
             let _ = held.set(lease);
-            let input = match broadcast.as_ref() {
-                Broadcast::Table { side, .. } => {
-                    fill_dynamic_filter(join, side)?;
-                    return Ok(Built::Broadcast(Arc::clone(side)));
-                }
-                Broadcast::Rows(rows) => futures::stream::iter(rows.batches.clone()).map(Ok).boxed(),
-                Broadcast::TooLarge(begun) => match begun.take_for(join) {
-                    Some(input) => input,
-                    None => join.left().execute(0, context)?.boxed(),
-                },
-            };
+            if let Broadcast::Table { side, .. } = broadcast.as_ref() {
+                fill_dynamic_filter(join, side)?;
+                return Ok(Built::Broadcast(Arc::clone(side)));
+            }
+            let input = broadcast.rows_for(&planned, spills)?;
             builder.build(input).await
         })
     }

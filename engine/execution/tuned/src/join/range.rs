@@ -5,7 +5,8 @@
 //!
 //! It also makes all pairs of rows with lists, for which DataFusion's batches are too large.
 
-use super::{Building, is_by_probe_row, shared};
+use super::broadcast::Lease;
+use super::{Building, TaskBroadcasts, is_by_probe_row, shared};
 use crate::bounded::{Execution, Plan, Runner};
 use crate::fallback::{self, Batches};
 use crate::sort::leading_words;
@@ -17,14 +18,16 @@ use datafusion::common::JoinSide;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::{JoinType, Operator};
+use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_expr::expressions::{BinaryExpr, Column, LambdaExpr};
 use datafusion::physical_expr::utils::collect_columns;
-use datafusion::physical_expr::{PhysicalExprRef, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::joins::utils::{ColumnIndex, JoinFilter, build_join_schema};
 use datafusion::physical_plan::joins::{CrossJoinExec, NestedLoopJoinExec};
+use firesteel_expressions::conjuncts;
 use firesteel_operators::batches::{has_collections, repeated_row_bytes, rows_per_batch};
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::future::{BoxFuture, ready};
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -54,6 +57,8 @@ enum Built {
 pub struct RangeJoin {
     spec: Arc<Spec>,
     built: OnceLock<Building<Built>>,
+    /// On the rows that it shares with other tasks.
+    lease: Arc<OnceLock<Lease>>,
 }
 
 impl RangeJoin {
@@ -89,14 +94,32 @@ impl RangeJoin {
             build_schema,
             schema: join.schema(),
         };
-        Some(Self { spec: Arc::new(spec), built: OnceLock::new() })
+        Some(Self { spec: Arc::new(spec), built: OnceLock::new(), lease: Arc::default() })
     }
 
-    fn building(&self, input: &Plan, spills: Spills) -> Building<Built> {
-        let input = input.execute(0, Arc::clone(&spills.context));
+    fn build_input(&self, join: &Plan, spills: &Spills) -> BoxFuture<'static, Result<Batches>> {
+        let input = join.children()[0];
+        let broadcasts = spills.context.session_config().get_extension::<TaskBroadcasts>();
+        let name = broadcasts.as_ref().and_then(|broadcasts| (broadcasts.name_of)(input));
+        let Some((broadcasts, name)) = broadcasts.zip(name) else {
+            return ready(input.execute(0, Arc::clone(&spills.context)).map(StreamExt::boxed)).boxed();
+        };
+
+        let join = Arc::clone(join);
+        let spills = spills.clone();
+        let held = Arc::clone(&self.lease);
+        Box::pin(async move {
+            let (broadcast, lease) = broadcasts.cache.get(&name, &join, &spills, false).await?;
+            let _ = held.set(lease);
+            broadcast.rows_for(&join, &spills)
+        })
+    }
+
+    fn building(&self, join: &Plan, spills: Spills) -> Building<Built> {
+        let input = self.build_input(join, &spills);
         let spec = Arc::clone(&self.spec);
         shared(async move {
-            let mut input = input?.boxed();
+            let mut input = input.await?;
             let mut rows = Gathered::new(&spills, size_of::<Interval>());
             if rows.fill(&mut input).await? {
                 return Intervals::new(&spec, rows).map(Built::InMemory);
@@ -111,7 +134,7 @@ impl Runner for RangeJoin {
     fn execute(&self, run: Execution) -> Result<Batches> {
         let spills = run.spills("RangeJoin");
         let inputs = run.planned.children();
-        let building = self.built.get_or_init(|| self.building(inputs[0], spills.clone())).clone();
+        let building = self.built.get_or_init(|| self.building(&run.planned, spills.clone())).clone();
         let input = inputs[1].execute(run.partition, Arc::clone(&run.context))?.boxed();
         let spec = Arc::clone(&self.spec);
         let metrics = run.baseline();
@@ -235,7 +258,7 @@ pub(super) fn batch_of(schema: &SchemaRef, columns: Vec<ArrayRef>, rows: usize) 
 impl Bound {
     /// The first part of the condition that has the build side to the left of one of these operators, or can be turned so.
     fn find(filter: &JoinFilter, operators: [Operator; 2]) -> Option<Self> {
-        split_conjunction(filter.expression()).into_iter().find_map(|part| {
+        conjuncts(filter.expression(), filter.schema()).ok()?.into_iter().find_map(|part| {
             let comparison = part.downcast_ref::<BinaryExpr>()?;
             let (built, probed) = match comparison.op() {
                 operator if operators.contains(operator) => (comparison.left(), comparison.right()),
