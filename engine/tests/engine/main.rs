@@ -7,6 +7,7 @@ mod columnar;
 mod commit;
 mod directories;
 mod encoding;
+mod file_lists;
 mod files;
 mod filters;
 mod fleet;

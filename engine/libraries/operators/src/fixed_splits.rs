@@ -23,8 +23,12 @@ pub fn has_fixed_splits(scan: &FileScanConfig) -> bool {
     scan.output_partitioning.is_some() && last.is_some_and(|column| column.name() == SPLIT_COLUMN)
 }
 
+pub fn is_same_partition(split: &PartitionedFile, other: &PartitionedFile) -> bool {
+    split.partition_values.last() == other.partition_values.last()
+}
+
 /// Shares of `tasks` tasks with `streams` file groups each. Read one after another, they have the splits in their order.
-/// Neighbouring splits with the same last partition value stay together.
+/// The splits of a partition stay together.
 pub fn assign_splits(
     scan: &FileScanConfig,
     splits: &[PartitionedFile],
@@ -36,7 +40,7 @@ pub fn assign_splits(
     };
     let (total, mut before) = (bytes(splits), 0);
     let mut groups = vec![FileGroup::default(); tasks * streams];
-    for partition in splits.chunk_by(|a, b| a.partition_values.last() == b.partition_values.last()) {
+    for partition in splits.chunk_by(is_same_partition) {
         let middle = (2 * before + bytes(partition)) * groups.len() as u128 / (2 * total);
         before += bytes(partition);
         partition.iter().for_each(|split| groups[middle as usize].push(split.clone()));

@@ -6,6 +6,7 @@ mod codec;
 pub mod copies;
 mod expand;
 mod fence;
+pub mod file_lists;
 mod fixed_splits;
 mod hot_keys;
 mod in_turn;
@@ -27,7 +28,9 @@ pub use arrangement::{Arrangement, Spread};
 pub use codec::OperatorCodec;
 pub use expand::{Expand, Slot};
 pub use fence::{fence, fence_all};
-pub use fixed_splits::{PARTITION_COLUMN, SPLIT_COLUMN, assign_splits, has_fixed_splits, reads_fixed_splits};
+pub use fixed_splits::{
+    PARTITION_COLUMN, SPLIT_COLUMN, assign_splits, has_fixed_splits, is_same_partition, reads_fixed_splits,
+};
 pub use hot_keys::{Destination, Routing, SplitHotKeys, SplitHotKeysExec, UNSPLIT};
 pub use in_turn::{InOrder, UnionsInTurn};
 pub use join_hint::JoinHint;

@@ -9,11 +9,12 @@ use super::options::{Format, ReadOptions};
 use super::{csv, json};
 use datafusion::datasource::physical_plan::{FileGroup, FileScanConfig};
 use datafusion::error::Result;
+use firesteel_operators::file_lists::is_bundle;
 use firesteel_text_formats::Encoding;
 use firesteel_text_formats::csv::{Column, Layout};
 use futures::{StreamExt, TryStreamExt, stream};
+use object_store::ObjectStore;
 use object_store::path::Path;
-use object_store::{ObjectMeta, ObjectStore};
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -33,11 +34,11 @@ pub async fn divisible(
     reading: &ReadOptions,
     columns: &[Column],
 ) -> Result<Divisible> {
-    let all: Vec<&ObjectMeta> =
-        files.file_groups.iter().flat_map(FileGroup::iter).map(|file| &file.object_meta).collect();
-    let bytes: u64 = all.iter().map(|file| file.size).sum();
+    let all = Vec::from_iter(files.file_groups.iter().flat_map(FileGroup::iter));
+    let bytes: u64 = all.iter().map(|file| file.object_meta.size).sum();
     let bytes_min = if all.len() > FEW_FILES { SMALL_BYTES.max(bytes / PARTS_MAX) } else { 1 };
-    let large = all.into_iter().filter(|file| file.size >= bytes_min).cloned();
+    let large = all.into_iter().filter(|file| file.object_meta.size >= bytes_min && !is_bundle(file));
+    let large = large.map(|file| file.object_meta.clone());
     let looked_at = large.map(|file| async move {
         let is_divisible = is_divisible(store, &file.location, reading, columns).await?;
         Ok::<_, datafusion::error::DataFusionError>(is_divisible.then_some(file.location))

@@ -14,7 +14,7 @@ use datafusion_distributed::{
     ScaleUpLeafNodeEvent, ScaleUpLeafNodeEventResponse,
 };
 use firesteel_common::redacted;
-use firesteel_operators::{assign_splits, has_fixed_splits};
+use firesteel_operators::{assign_splits, file_lists, has_fixed_splits};
 use firesteel_sources::scan::{SplitScan, SplitScanExec};
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ pub const FILES_PER_TASK: usize = 1000;
 
 /// 0 for anything but DataFusion's own scan of files.
 pub fn file_count(node: &Arc<dyn ExecutionPlan>) -> usize {
-    files(node).map_or(0, |files| files.file_groups.iter().map(FileGroup::len).sum())
+    files(node).map_or(0, file_lists::file_count)
 }
 
 /// How many tasks a scan is worth: as many as one of files of its size, but none without a split. The library counts for files, unless

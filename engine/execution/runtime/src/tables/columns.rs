@@ -2,7 +2,7 @@
 
 use crate::tables::error::{TableError, WhyNothing};
 use crate::tables::factory::{self, format, is_text};
-use crate::tables::members::{Members, TableLocation};
+use crate::tables::members::{Member, Members, TableLocation};
 use crate::tables::schema;
 use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use datafusion::datasource::file_format::FileFormat;
@@ -16,6 +16,9 @@ use std::path::Path;
 use std::slice::from_ref;
 use std::sync::Arc;
 
+/// The schemas of so many files are read before they are merged.
+const SCHEMAS_HELD_MAX: usize = 1024;
+
 pub struct SchemaInference<'a> {
     pub session: &'a SessionState,
     pub statement: &'a CreateExternalTable,
@@ -28,7 +31,7 @@ impl SchemaInference<'_> {
         if members.files.is_empty() {
             return Err(self.nothing(members).into());
         }
-        let files: Vec<&ObjectMeta> = members.files.iter().map(|(file, _)| file).collect();
+        let files: Vec<&ObjectMeta> = members.files.iter().map(Member::file).collect();
         let mut columns = self.of_all(format, &files).await?;
         if is_text(format) {
             columns = schema::without_unknown(&columns);
@@ -63,12 +66,14 @@ impl SchemaInference<'_> {
         // Other formats refuse columns whose types differ, even if one has a place for the other, and leave a column NOT NULL that some
         // files lack.
         let mut columns: Option<Schema> = None;
-        for (file, more) in self.of_each(files).await? {
-            columns = Some(match columns {
-                Some(columns) if columns.fields == more.fields => columns,
-                Some(columns) => schema::add(columns, &more, false, file.location.as_ref())?,
-                None => more.as_ref().clone(),
-            });
+        for files in files.chunks(SCHEMAS_HELD_MAX) {
+            for (file, more) in self.of_each(files).await? {
+                columns = Some(match columns {
+                    Some(columns) if columns.fields == more.fields => columns,
+                    Some(columns) => schema::add(columns, &more, false, file.location.as_ref())?,
+                    None => more.as_ref().clone(),
+                });
+            }
         }
         Ok(columns.unwrap_or_else(Schema::empty))
     }
@@ -95,7 +100,7 @@ impl SchemaInference<'_> {
 
     /// Declared columns that only directories have would be NULL in every row.
     pub async fn check_directories(&self, declared: &Schema, members: &Members) -> Result<()> {
-        let Some((file, _)) = members.files.first() else { return Ok(()) };
+        let Some(file) = members.files.first().map(Member::file) else { return Ok(()) };
         let of_directories = self.place.columns_of(file);
         let mut meant = of_directories.into_iter().filter(|name| declared.index_of(name).is_ok()).peekable();
         if meant.peek().is_none() {

@@ -5,7 +5,7 @@ use crate::store::address;
 use crate::tables::columns::SchemaInference;
 use crate::tables::error::TableError;
 use crate::tables::listing::Unsaid;
-use crate::tables::members::{Members, TableLocation};
+use crate::tables::members::{Member, Members, TableLocation};
 use crate::tables::registered::RegisteredFormat;
 use crate::tables::table::{Declared, FileTable};
 use crate::tables::write::FileType;
@@ -148,7 +148,7 @@ pub(super) async fn directory_columns(
         .await?
         .files
         .first()
-        .map(|(file, _)| place.columns_of(file))
+        .map(|member| place.columns_of(member.file()))
         .unwrap_or_default())
 }
 
@@ -215,7 +215,7 @@ fn partition_columns(
     let location = place.locations.first().map(|url| address::as_written(url.as_str())).unwrap_or_default();
     // The columns that directories name, each set with a file that is in them.
     let mut found: BTreeMap<Vec<String>, &ObjectMeta> = BTreeMap::new();
-    for (file, _) in &all.files {
+    for file in all.files.iter().map(Member::file) {
         found.entry(place.columns_of(file)).or_insert(file);
     }
     if declared.is_empty() {

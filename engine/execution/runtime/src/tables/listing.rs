@@ -24,7 +24,8 @@ pub enum Unsaid {
 /// Of one location.
 #[derive(Debug, Default, PartialEq)]
 pub struct Selection {
-    pub data: Vec<ObjectMeta>,
+    /// Indexes in the listing, which may have a million files.
+    pub data: Vec<usize>,
     pub passed_by: PassedBy,
 }
 
@@ -107,8 +108,9 @@ pub async fn objects(
         let with_subdirectories = !session.config_options().execution.listing_table_ignore_subdirectory;
         let files = ["parquet", "csv", "json"]
             .map(|format| select(location, &listing.files, format, Unsaid::Taken, with_subdirectories).data);
-        let directories =
-            authorization::directories_of(files.iter().flatten().map(|file| address(&file.location)));
+        let directories = authorization::directories_of(
+            files.iter().flatten().map(|at| address(&listing.files[*at].location)),
+        );
         authorize_paths(session.runtime_env(), &directories, Privilege::Select).await?;
     }
 
@@ -139,7 +141,7 @@ pub fn select(
     let pattern = location.get_glob().as_ref();
     let names_hidden =
         pattern.is_some_and(|p| p.as_str().split('/').any(|part| part.starts_with(['.', '_'])));
-    for meta in objects {
+    for (index, meta) in objects.iter().enumerate() {
         let Some(parts) = location.strip_prefix(&meta.location).map(Iterator::collect::<Vec<_>>) else {
             continue;
         };
@@ -151,7 +153,7 @@ pub fn select(
         }
         let Some((name, directories)) = parts.split_last() else {
             // The location is this file.
-            data.push(meta.clone());
+            data.push(index);
             continue;
         };
         let path = || parts.join("/");
@@ -167,7 +169,7 @@ pub fn select(
         }
         if let Some(pattern) = pattern {
             if is_match(&parts, |text| pattern.matches(text), pattern.as_str()) {
-                data.push(meta.clone());
+                data.push(index);
             }
             continue;
         }
@@ -178,19 +180,19 @@ pub fn select(
             continue;
         }
         match content {
-            Content::Data => data.push(meta.clone()),
-            Content::Unsaid => rest.push((meta.clone(), path())),
+            Content::Data => data.push(index),
+            Content::Unsaid => rest.push((index, path())),
             Content::Other => passed_by.other.add(&path()),
         }
     }
     if pattern.is_some() {
         let tables = LakeTable::find(location.prefix(), objects).into_iter();
-        let mut read = tables.filter(|table| data.iter().any(|file| table.contains(&file.location)));
+        let mut read = tables.filter(|table| data.iter().any(|at| table.contains(&objects[*at].location)));
         passed_by.lake_format = read.next().map(|table| table.format);
     }
     if unsaid == Unsaid::Taken || data.is_empty() {
-        data.extend(rest.into_iter().map(|(file, _)| file));
-        data.sort_by(|a, b| a.location.cmp(&b.location));
+        data.extend(rest.into_iter().map(|(index, _)| index));
+        data.sort_by_key(|at| &objects[*at].location);
     } else {
         rest.iter().for_each(|(_, path)| passed_by.other.add(path));
     }

@@ -16,6 +16,7 @@ use firesteel_sources::files::hive::Partition;
 use firesteel_sources::files::listing::check_lake_tables;
 use object_store::ObjectMeta;
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 /// Partitions are compared with a filter so many at a time: the keys of a dictionary are 16 bits wide.
 const PARTITIONS_AT_ONCE: usize = 8192;
@@ -31,11 +32,24 @@ pub struct TableLocation {
     pub partition_columns: Vec<(String, DataType)>,
 }
 
+/// A file with the number of its partition.
+#[derive(Debug)]
+pub struct Member {
+    listing: Arc<Vec<ObjectMeta>>,
+    index: usize,
+    pub partition: usize,
+}
+
+impl Member {
+    pub fn file(&self) -> &ObjectMeta {
+        &self.listing[self.index]
+    }
+}
+
 /// All files, ordered by their paths within a location.
 #[derive(Debug, Default)]
 pub struct Members {
-    /// Each file with the number of its partition.
-    pub files: Vec<(ObjectMeta, usize)>,
+    pub files: Vec<Member>,
     /// The values of the partition columns. Files in one directory share them.
     pub partitions: Vec<Vec<ScalarValue>>,
     pub passed_by: PassedBy,
@@ -52,11 +66,13 @@ impl TableLocation {
             let selection =
                 listing::select(location, &objects, &self.format, self.unsaid, with_subdirectories);
             if location.get_glob().is_none() {
-                check_lake_tables(&location.object_store(), location.prefix(), &objects, &selection.data)?;
+                let read = selection.data.iter().map(|index| &objects[*index]);
+                check_lake_tables(&location.object_store(), location.prefix(), &objects, read)?;
             }
             members.passed_by.merge(selection.passed_by);
             let mut known: HashMap<String, Option<usize>> = HashMap::new();
-            for file in selection.data {
+            for index in selection.data {
+                let file = &objects[index];
                 // Locations may overlap.
                 if self.locations.len() > 1 && !seen.insert(file.location.clone()) {
                     continue;
@@ -65,13 +81,15 @@ impl TableLocation {
                 let partition = match known.get(directory) {
                     Some(partition) => *partition,
                     None => {
-                        let partition = self.partition(location, &file, &mut members.partitions)?;
+                        let partition = self.partition(location, file, &mut members.partitions)?;
                         known.insert(directory.to_owned(), partition);
                         partition
                     }
                 };
                 match partition {
-                    Some(partition) => members.files.push((file, partition)),
+                    Some(partition) => {
+                        members.files.push(Member { listing: Arc::clone(&objects), index, partition })
+                    }
                     None => members.passed_by.outside.add(file.location.as_ref()),
                 }
             }
@@ -148,7 +166,7 @@ impl Members {
             // An unknown answer leaves rows out, as everywhere in SQL.
             holds.extend((0..answers.len()).map(|at| answers.is_valid(at) && answers.value(at)));
         }
-        self.files.retain(|(_, partition)| holds.get(*partition).copied().unwrap_or(false));
+        self.files.retain(|member| holds.get(member.partition).copied().unwrap_or(false));
         Ok(())
     }
 }

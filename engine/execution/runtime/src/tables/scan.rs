@@ -16,6 +16,7 @@ use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{LexOrdering, create_lex_ordering};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
+use firesteel_operators::file_lists::{FileList, UNBUNDLED_FILES_MAX, is_bundle};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use object_store::ObjectStore;
 use std::future::ready;
@@ -43,6 +44,7 @@ impl FileTable {
         }
         let (groups, statistics) = self.measured(session, members, rows_wanted).await?;
         let mut order: Vec<LexOrdering> = match self.order.is_empty() {
+            _ if groups.iter().flat_map(FileGroup::iter).any(is_bundle) => Vec::new(),
             true => common_order(&groups).into_iter().collect(),
             false => create_lex_ordering(&self.schema, &self.order, session.execution_props())?,
         };
@@ -71,6 +73,17 @@ impl FileTable {
         self.format.create_physical_plan(session, config).await
     }
 
+    fn file_list(&self, members: Members) -> FileList {
+        let Members { files, partitions, .. } = members;
+        let table = self.place.locations[0].get_table_ref().clone();
+        FileList::new(files.len(), move |index| {
+            let member = &files[index];
+            let values = partitions.get(member.partition).cloned().unwrap_or_default();
+            let file = PartitionedFile::new_from_meta(member.file().clone());
+            Ok(file.with_partition_values(values).with_table_reference(table.clone()))
+        })
+    }
+
     /// The files in groups, one a partition of the plan, and what is known of them. With `rows_wanted`, no more files than have that many.
     async fn measured(
         &self,
@@ -83,23 +96,19 @@ impl FileTable {
         let measures = session.config().collect_statistics() && !is_text(&self.format);
         let at_once = config.execution.meta_fetch_concurrency.get();
         let count = members.files.len();
-        let keeps = count.saturating_mul(self.schema.fields().len()) <= MEASUREMENTS_MAX;
+        let keeps = count.saturating_mul(self.schema.fields().len()) <= MEASUREMENTS_MAX
+            && count <= UNBUNDLED_FILES_MAX;
         let store = session.runtime_env().object_store(&self.place.locations[0])?;
-        let Members { files, partitions, .. } = members;
-        let read = files.into_iter().map(|(file, partition)| {
-            let values = partitions.get(partition).cloned().unwrap_or_default();
-            let file = PartitionedFile::new_from_meta(file)
-                .with_partition_values(values)
-                .with_table_reference(self.place.locations[0].get_table_ref().clone());
-            match measures {
-                true => self.measure(session, &store, file).boxed(),
-                false => ready(Ok(file)).boxed(),
-            }
+        let files = self.file_list(members);
+        let read = (0..count).map(|index| match files.get(index) {
+            Ok(file) if measures => self.measure(session, &store, file).boxed(),
+            file => ready(file).boxed(),
         });
         let mut read = stream::iter(read).boxed().buffered(at_once);
         let mut group = FileGroup::default();
         let mut sums: Vec<Statistics> = Vec::new();
         let mut rows = 0usize;
+        let mut taken = 0;
         while let Some(mut file) = read.try_next().await? {
             if let Some(statistics) = &file.statistics {
                 rows = rows.saturating_add(statistics.num_rows.get_value().copied().unwrap_or(0));
@@ -111,12 +120,19 @@ impl FileTable {
                     sums = vec![Statistics::try_merge_iter(&sums, &self.schema)?];
                 }
             }
-            group.push(file);
+            taken += 1;
+            if taken <= UNBUNDLED_FILES_MAX {
+                group.push(file);
+            }
             if measures && rows_wanted.is_some_and(|wanted| rows > wanted) {
                 break;
             }
         }
-        let is_whole = group.len() == count;
+        drop(read);
+        if taken > UNBUNDLED_FILES_MAX {
+            group = FileGroup::new(FileList::new(taken, move |index| files.get(index)).entries()?);
+        }
+        let is_whole = taken == count;
         let mut statistics = Statistics::try_merge_iter(&sums, &self.schema)?;
         if !is_whole {
             statistics = statistics.to_inexact();

@@ -40,7 +40,7 @@ pub async fn table(session: &SessionState, name: &str, location: String) -> Resu
         objects => objects?,
     };
     let of_format = |format| listing::select(&url, &objects, format, Unsaid::TakenAlone, false).data;
-    let files: Vec<_> = super::names::formats().flat_map(of_format).collect();
+    let files: Vec<_> = super::names::formats().flat_map(of_format).map(|at| &objects[at]).collect();
     let formats: BTreeSet<_> =
         files.iter().filter_map(|file| super::names::format(file.location.filename()?)).collect();
     let refuse =

@@ -14,8 +14,7 @@ use datafusion_proto::physical_plan::{PhysicalExtensionCodec, PhysicalProtoConve
 use std::fmt;
 use std::sync::Arc;
 
-pub fn packed(files: &FileScanConfig, source: &ParquetFileSource) -> Arc<dyn ExecutionPlan> {
-    let mut files = files.clone();
+pub fn packed(mut files: FileScanConfig, source: &ParquetFileSource) -> Arc<dyn ExecutionPlan> {
     files.file_source = Arc::new(source.library.clone());
     Arc::new(PackedParquetScan {
         scan: DataSourceExec::from_data_source(files),

@@ -37,6 +37,7 @@ use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use datafusion::physical_plan::proto::ExecutionPlanEncodeCtx;
 use datafusion::physical_plan::{DisplayFormatType, ExecutionPlan, SortOrderPushdownResult};
 use datafusion_proto::protobuf::PhysicalPlanNode;
+use firesteel_operators::file_lists::{IsSplittable, opening_bundles, unbundled};
 use firesteel_sources::files::read_ahead::SharedFetches;
 use object_store::ObjectStore;
 use std::fmt;
@@ -102,6 +103,11 @@ impl ParquetFileSource {
     }
 }
 
+/// Every file is: a range has the row groups that begin in it.
+fn is_splittable() -> IsSplittable {
+    Arc::new(|_| true)
+}
+
 impl FileSource for ParquetFileSource {
     fn create_file_opener(
         &self,
@@ -110,7 +116,9 @@ impl FileSource for ParquetFileSource {
         partition: usize,
     ) -> Result<Arc<dyn FileOpener>> {
         let Some(batch_rows) = self.batch_rows else { return internal_err!("a scan without a batch size") };
-        Ok(Arc::new(open::Opener::new(self, store, files, batch_rows, partition)?))
+        opening_bundles(files, is_splittable(), |files| {
+            Ok(Arc::new(open::Opener::new(self, store, files, batch_rows, partition)?))
+        })
     }
 
     fn with_batch_size(&self, batch_rows: usize) -> Arc<dyn FileSource> {
@@ -187,6 +195,6 @@ impl FileSource for ParquetFileSource {
         files: &FileScanConfig,
         context: &ExecutionPlanEncodeCtx<'_>,
     ) -> Result<Option<PhysicalPlanNode>> {
-        context.encode_child(&codec::packed(files, self)).map(Some)
+        context.encode_child(&codec::packed(unbundled(files, &is_splittable())?, self)).map(Some)
     }
 }

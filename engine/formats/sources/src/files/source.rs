@@ -24,6 +24,7 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, SendableRecordBatchStream,
 };
 use datafusion_proto::protobuf::PhysicalPlanNode;
+use firesteel_operators::file_lists::{IsSplittable, has_bundles, is_bundle, opening_bundles, unbundled};
 use futures::{StreamExt, TryStreamExt};
 use object_store::{ObjectMeta, ObjectStore};
 use std::fmt;
@@ -120,10 +121,18 @@ impl<F: FileReader> ReaderSource<F> {
     pub fn with_format(&self, format: F) -> Self {
         Self { format: Arc::new(format), ..self.clone() }
     }
-}
 
-impl<F: FileReader> FileSource for ReaderSource<F> {
-    fn create_file_opener(
+    fn may_split(&self, files: &FileScanConfig) -> bool {
+        self.format.has_splits() && (files.limit.is_none() || F::SPLITS_BELOW_LIMIT)
+    }
+
+    fn is_splittable(&self, files: &FileScanConfig) -> IsSplittable {
+        let format = Arc::clone(&self.format);
+        let may_split = self.may_split(files);
+        Arc::new(move |file| may_split && format.is_splittable(file))
+    }
+
+    fn opener(
         &self,
         store: Arc<dyn ObjectStore>,
         files: &FileScanConfig,
@@ -146,6 +155,17 @@ impl<F: FileReader> FileSource for ReaderSource<F> {
             bytes_read,
         };
         firesteel_operators::projected(Arc::new(opener), &self.projection, &self.table)
+    }
+}
+
+impl<F: FileReader> FileSource for ReaderSource<F> {
+    fn create_file_opener(
+        &self,
+        store: Arc<dyn ObjectStore>,
+        files: &FileScanConfig,
+        partition: usize,
+    ) -> Result<Arc<dyn FileOpener>> {
+        opening_bundles(files, self.is_splittable(files), |files| self.opener(store, files, partition))
     }
 
     fn table_schema(&self) -> &TableSchema {
@@ -192,7 +212,7 @@ impl<F: FileReader> FileSource for ReaderSource<F> {
         ordering: Option<LexOrdering>,
         files: &FileScanConfig,
     ) -> Result<Option<FileScanConfig>> {
-        if !self.format.has_splits() || (files.limit.is_some() && !F::SPLITS_BELOW_LIMIT) {
+        if !self.may_split(files) && !has_bundles(files) {
             return Ok(None);
         }
         let partitioner = FileGroupPartitioner::new()
@@ -200,8 +220,9 @@ impl<F: FileReader> FileSource for ReaderSource<F> {
             .with_repartition_file_min_size(bytes_min)
             .with_preserve_order_within_groups(ordering.is_some());
         let all = files.file_groups.iter().flat_map(|group| group.iter().cloned());
+        let is_splittable = self.is_splittable(files);
         let (split, whole): (Vec<_>, Vec<_>) =
-            all.partition(|file| self.format.is_splittable(&file.object_meta));
+            all.partition(|file| is_bundle(file) || is_splittable(&file.object_meta));
         let groups = match whole.is_empty() {
             true => partitioner.repartition_file_groups(&files.file_groups),
             false if split.is_empty() || ordering.is_some() => None,
@@ -231,7 +252,8 @@ impl<F: FileReader> FileSource for ReaderSource<F> {
         files: &FileScanConfig,
         ctx: &ExecutionPlanEncodeCtx<'_>,
     ) -> Result<Option<PhysicalPlanNode>> {
-        let scan = with_source(files, Arc::new(JsonSource::new(self.table.clone())), self)?;
+        let files = unbundled(files, &self.is_splittable(files))?;
+        let scan = with_source(&files, Arc::new(JsonSource::new(self.table.clone())), self)?;
         let packed: Arc<dyn ExecutionPlan> = Arc::new(PackedScan { scan, format: Arc::clone(&self.format) });
         ctx.encode_child(&packed).map(Some)
     }

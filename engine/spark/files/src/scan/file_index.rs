@@ -3,9 +3,9 @@
 use arrow::datatypes::{Schema, SchemaRef};
 use datafusion::catalog::Session;
 use datafusion::common::DFSchema;
-use datafusion::datasource::listing::PartitionedFile;
 use datafusion::logical_expr::Expr;
 use datafusion::logical_expr::expr_rewriter::unnormalize_col;
+use datafusion::object_store::path::Path;
 use datafusion::physical_expr::utils::conjunction_opt;
 use datafusion::physical_optimizer::pruning::{PruningPredicate, PruningPredicateBuilder};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -25,12 +25,7 @@ impl ScanFilters {
 
 pub trait FileStatistics: std::fmt::Debug + Send + Sync {
     /// For each file, whether it may have rows for the predicate. `None` if that is not known.
-    fn prune(
-        &self,
-        predicate: &PruningPredicate,
-        columns: &Schema,
-        files: &[PartitionedFile],
-    ) -> Option<Vec<bool>>;
+    fn prune(&self, predicate: &PruningPredicate, columns: &Schema, files: &[&Path]) -> Option<Vec<bool>>;
 }
 
 #[derive(Debug)]
@@ -43,12 +38,13 @@ pub struct FileIndex {
 
 impl FileIndex {
     /// Leaves out the files in which no row can pass the filters. `columns` are those of the files.
-    pub fn prune(
+    pub fn prune<'a, T>(
         &self,
         session: &dyn Session,
         columns: &SchemaRef,
         filters: &[Expr],
-        files: &mut Vec<PartitionedFile>,
+        files: &mut Vec<T>,
+        path: impl Fn(&T) -> &'a Path,
     ) {
         self.scans.0.lock().unwrap_or_else(PoisonError::into_inner).push(filters.to_vec());
         let kept = || {
@@ -60,7 +56,7 @@ impl FileIndex {
                 conjunction_opt(filters.iter().filter(|filter| !filter.is_volatile()).filter_map(plan))?;
             let predicate =
                 PruningPredicateBuilder::new().with_file_schema(Arc::clone(columns)).build(filter)?;
-            self.statistics.prune(&predicate, columns, files)
+            self.statistics.prune(&predicate, columns, &Vec::from_iter(files.iter().map(&path)))
         };
         if let Some(kept) = kept() {
             let mut kept = kept.into_iter();

@@ -18,6 +18,7 @@ use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::object_store::{ObjectMeta, ObjectStore};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
+use firesteel_operators::file_lists::FileList;
 use firesteel_parquet::{ParquetFileFormat, ReadOptions, check_columns, fits, map_fields};
 use firesteel_sources::files::listing::is_hidden;
 use firesteel_spark_functions::{arrow_type, spark_type};
@@ -203,14 +204,8 @@ fn unreadable(file: &ObjectMeta, error: &DataFusionError) -> Condition {
 }
 
 /// Estimates for all files from those of a sample. Its bounds say nothing of the other files.
-fn extrapolated(
-    mut statistics: Statistics,
-    sample: &[PartitionedFile],
-    all: &[PartitionedFile],
-) -> Statistics {
-    let bytes =
-        |files: &[PartitionedFile]| files.iter().map(|file| file.object_meta.size as f64).sum::<f64>();
-    let factor = bytes(all) / bytes(sample).max(1.0);
+fn extrapolated(mut statistics: Statistics, sample_bytes: u64, all_bytes: u64) -> Statistics {
+    let factor = all_bytes as f64 / sample_bytes.max(1) as f64;
     let scaled =
         |count: Precision<usize>| count.map(|count| ((count as f64 * factor) as usize).max(1)).to_inexact();
 
@@ -220,6 +215,22 @@ fn extrapolated(
         *column = ColumnStatistics::new_unknown().with_byte_size(scaled(column.byte_size));
     }
     statistics
+}
+
+/// A file whose columns fit the table's.
+struct Checked {
+    index: usize,
+    statistics: Option<Arc<Statistics>>,
+}
+
+impl Checked {
+    fn list(checked: Vec<Self>, all: FileList) -> FileList {
+        FileList::new(checked.len(), move |at| {
+            let mut file = all.get(checked[at].index)?;
+            file.statistics.clone_from(&checked[at].statistics);
+            Ok(file)
+        })
+    }
 }
 
 pub struct Scan<'a> {
@@ -233,14 +244,16 @@ impl Scan<'_> {
     pub async fn plan(
         &self,
         session: &dyn Session,
-        files: Vec<PartitionedFile>,
+        files: FileList,
         projection: Option<&Vec<usize>>,
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let store = session.runtime_env().object_store(&self.store)?;
         // Only the deletion vectors of these files go to the tasks.
-        let masks =
-            files.iter().filter_map(|file| self.options.row_masks.get_key_value(file.path().as_ref()));
+        let mask_of = |file: PartitionedFile| self.options.row_masks.get_key_value(file.path().as_ref());
+        let looked_at = if self.options.row_masks.is_empty() { 0 } else { files.len() };
+        let masks = files.iter().take(looked_at).filter_map(|file| file.map(mask_of).transpose());
+        let masks = masks.collect::<Result<Vec<_>>>()?.into_iter();
         let row_masks = Arc::new(masks.map(|(path, mask)| (path.clone(), mask.clone())).collect());
         // A task would take a column of another type for damage, and ignore the file.
         let is_disk = self.store == ObjectStoreUrl::local_filesystem();
@@ -252,11 +265,19 @@ impl Scan<'_> {
         let step = if samples { files.len().div_ceil(SAMPLED_FOOTERS) } else { 1 };
         let measures = session.config().collect_statistics()
             && (files.len() / step).saturating_mul(table.fields().len()) <= MEASUREMENTS_MAX;
-        let checked = |file| self.checked(session, &format, &store, file, projection, measures).boxed();
-        let checked: Vec<_> = files.iter().step_by(step).cloned().map(checked).collect();
-        let checked: Vec<Option<PartitionedFile>> =
-            stream::iter(checked).buffered(FOOTERS_MAX).try_collect().await?;
-        let checked: Vec<PartitionedFile> = checked.into_iter().flatten().collect();
+        let check = |index: usize| {
+            let file = files.get(index);
+            let format = &format;
+            let store = &store;
+            async move {
+                let file = self.checked(session, format, store, file?, projection, measures).await?;
+                Ok::<_, DataFusionError>(file.map(|file| Checked { index, statistics: file.statistics }))
+            }
+            .boxed()
+        };
+        let checks = stream::iter((0..files.len()).step_by(step)).map(check).boxed();
+        let checked: Vec<Option<Checked>> = checks.buffered(FOOTERS_MAX).try_collect().await?;
+        let checked = Vec::from_iter(checked.into_iter().flatten());
 
         let statistics = match measures && !checked.is_empty() {
             true => Statistics::try_merge_iter(
@@ -265,15 +286,18 @@ impl Scan<'_> {
             )?,
             false => Statistics::new_unknown(table),
         };
-        let (statistics, files) =
-            if samples { (extrapolated(statistics, &checked, &files), files) } else { (statistics, checked) };
+        let checked = Checked::list(checked, files.clone());
+        let (statistics, files) = match samples {
+            true => (extrapolated(statistics, checked.bytes()?, files.bytes()?), files),
+            false => (statistics, checked),
+        };
         if files.is_empty() {
             return Ok(Arc::new(EmptyExec::new(project_schema(table, projection)?)));
         }
 
         let execution = &session.config_options().execution;
         let config = FileScanConfigBuilder::new(self.store.clone(), format.file_source(self.table.clone()))
-            .with_file_groups(FileGroup::new(files).split_files(execution.target_partitions))
+            .with_file_groups(FileGroup::new(files.entries()?).split_files(execution.target_partitions))
             .with_statistics(statistics)
             .with_projection_indices(projection.cloned())?
             .with_limit(limit)

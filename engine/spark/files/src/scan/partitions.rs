@@ -3,13 +3,13 @@
 use super::table::Content;
 use crate::place::Found;
 use datafusion::common::{ColumnStatistics, internal_err};
-use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::{FileScanConfig, FileScanConfigBuilder};
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::error::Result;
 use datafusion::object_store::ObjectMeta;
 use datafusion::physical_plan::{ExecutionPlan, Statistics};
-use firesteel_operators::{ROW_BITS, assign_splits};
+use firesteel_operators::file_lists::FileList;
+use firesteel_operators::{ROW_BITS, assign_splits, is_same_partition};
 use firesteel_sources::files::source::FileReader;
 use firesteel_spark_tree::SqlConf;
 use std::collections::HashMap;
@@ -86,8 +86,8 @@ pub struct FixedSplits {
     packing: Packing,
     /// The number of the first partition. Those before it are of other scans of the table.
     first: u64,
-    /// Of all files, which are sorted by their paths as one task reads them.
-    all: OnceLock<(Vec<ObjectMeta>, Vec<Split>)>,
+    /// Of all files, in the order of their paths, as one task reads them.
+    all: OnceLock<Vec<Split>>,
 }
 
 impl FixedSplits {
@@ -103,29 +103,44 @@ impl FixedSplits {
         }
     }
 
-    fn of(&self, mut files: Vec<ObjectMeta>, packing: Packing) -> (Vec<ObjectMeta>, Vec<Split>) {
-        files.sort_by(|a, b| a.location.cmp(&b.location));
+    /// Of the files with these indexes.
+    fn of(&self, mut files: Vec<usize>, packing: Packing) -> Vec<Split> {
+        let file = |at: &usize| &self.found.files[*at].0;
+        files.sort_by_key(|at| &file(at).location);
         let is_splittable = |file: &ObjectMeta| match &self.content {
             Content::Parquet(_) => true,
             Content::Connector(_) => false,
             Content::Text(format) => format.has_splits() && format.is_splittable(file),
         };
-        let splits =
-            packing.splits(&files.iter().map(|file| (file.size, is_splittable(file))).collect::<Vec<_>>());
-        (files, splits)
+        let sizes = Vec::from_iter(files.iter().map(file).map(|file| (file.size, is_splittable(file))));
+        let mut splits = packing.splits(&sizes);
+        splits.iter_mut().for_each(|split| split.file = files[split.file]);
+        splits
     }
 
-    fn all(&self) -> &(Vec<ObjectMeta>, Vec<Split>) {
-        let files = || self.found.files.iter().map(|(file, _)| file.clone()).collect();
-        self.all.get_or_init(|| self.of(files(), self.packing))
+    fn all(&self) -> &[Split] {
+        self.all.get_or_init(|| self.of(Vec::from_iter(0..self.found.files.len()), self.packing))
+    }
+
+    /// For each of the table's files, its index among those that a scan reads.
+    fn indexes_in(&self, read: &FileList) -> Result<Vec<Option<usize>>> {
+        let paths = || self.found.files.iter().map(|(file, _)| &file.location);
+        let mut indexes: HashMap<&str, Option<usize>> = paths().map(|path| (path.as_ref(), None)).collect();
+        for (index, file) in read.iter().enumerate() {
+            if let Some(known) = indexes.get_mut(file?.path().as_ref()) {
+                *known = Some(index);
+            }
+        }
+        Ok(paths().map(|path| indexes[path.as_ref()]).collect())
     }
 
     /// The largest values of the two columns. The second is a bound for any part of the files: two neighbours do not fit into one.
     pub fn largest(&self) -> [i64; 2] {
-        let (files, splits) = self.all();
+        let splits = self.all();
         let last = splits.last().map_or(0, |split| split.partition);
         let finer = self.packing.finer().parallelism.unwrap_or(0);
-        [last, (splits.len() + files.len()) as u64 + 2 * finer].map(|last| (last << ROW_BITS) as i64)
+        [last, (splits.len() + self.found.files.len()) as u64 + 2 * finer]
+            .map(|last| (last << ROW_BITS) as i64)
     }
 
     /// The scan, cut into splits that name their partition. `is_exact`: the partitions of all files, whichever of them it reads.
@@ -139,26 +154,33 @@ impl FixedSplits {
         let Some(config) = source.and_then(|source| source.downcast_ref::<FileScanConfig>()) else {
             return internal_err!("{} scans no files", scan.name());
         };
-        let read = || config.file_groups.iter().flat_map(|group| group.iter());
-        let pruned = (!is_exact)
-            .then(|| self.of(read().map(|file| file.object_meta.clone()).collect(), self.packing.finer()));
-        let (files, splits) = pruned.as_ref().unwrap_or_else(|| self.all());
-        let read: HashMap<_, _> = read().map(|file| (file.path(), file)).collect();
+        let read = FileList::of_scan(config);
+        let indexes = self.indexes_in(&read)?;
+        let pruned = (!is_exact).then(|| {
+            let files = (0..indexes.len()).filter(|at| indexes[*at].is_some());
+            self.of(files.collect(), self.packing.finer())
+        });
+        let of_read_file = |split: &Split| Some(Split { file: indexes[split.file]?, ..split.clone() });
+        let splits = pruned.as_deref().unwrap_or_else(|| self.all());
+        let splits = Vec::from_iter(splits.iter().filter_map(of_read_file));
+
         let width = config.file_source().table_schema().table_schema().fields().len();
-        let split = |split: &Split| -> Option<PartitionedFile> {
-            let mut file = (*read.get(&files[split.file].location)?).clone();
-            let partition = ((self.first + split.partition) << ROW_BITS) as i64;
+        let first = self.first;
+        let splits = FileList::new(splits.len(), move |at| {
+            let split = &splits[at];
+            let mut file = read.get(split.file)?;
+            let partition = ((first + split.partition) << ROW_BITS) as i64;
             file.partition_values.iter_mut().rev().take(2).for_each(|value| *value = partition.into());
             file.statistics =
                 file.statistics.map(|known| Arc::new(without_partitions(known.as_ref().clone(), width)));
             let is_whole = split.range == (0..file.object_meta.size);
-            Some(if is_whole {
+            Ok(if is_whole {
                 file
             } else {
                 file.with_range(split.range.start as i64, split.range.end as i64)
             })
-        };
-        let splits: Vec<_> = splits.iter().filter_map(split).collect();
+        });
+        let splits = splits.entries_keeping_together(is_same_partition)?;
         let statistics = without_partitions(config.statistics(), width);
         let config = FileScanConfigBuilder::from(config.clone()).with_statistics(statistics).build();
         match assign_splits(&config, &splits, 1, streams.max(1)).pop() {

@@ -34,6 +34,7 @@ use datafusion::physical_plan::union::UnionExec;
 use datafusion::scalar::ScalarValue;
 use firesteel_macros::outline_futures;
 use firesteel_operators::ROW_BITS;
+use firesteel_operators::file_lists::FileList;
 use firesteel_operators::{PARTITION_COLUMN, SPLIT_COLUMN};
 use firesteel_sources::file_counts::{self, ScannedFiles};
 use firesteel_sources::files::source::{FileReader, ReaderSource};
@@ -297,24 +298,34 @@ impl FilesTable {
             && !filter.exists(is_of_elsewhere).unwrap_or(true)
     }
 
-    /// The files that may have rows for these filters.
-    pub fn files(&self, session: &dyn Session, filters: &[Expr]) -> Result<Vec<PartitionedFile>> {
-        let file = |(file, values): &WithValues<ObjectMeta>| {
-            PartitionedFile::new_from_meta(file.clone()).with_partition_values(values.as_ref().clone())
-        };
-        let mut files =
-            self.of_partitions(session, filters, &self.found.files)?.into_iter().map(file).collect();
+    /// The indexes of the files that may have rows for these filters.
+    pub fn files(&self, session: &dyn Session, filters: &[Expr]) -> Result<Vec<usize>> {
+        let all = &self.found.files;
+        let mut files = self.of_partitions(session, filters, all)?;
         if let Some(index) = &self.index {
-            index.prune(session, self.table.file_schema(), filters, &mut files);
+            index.prune(session, self.table.file_schema(), filters, &mut files, |at| &all[*at].0.location);
         }
         Ok(files)
+    }
+
+    /// The files with these indexes; `is_described`: with values for the [`HIDDEN`] columns.
+    fn file_list(&self, indexes: Vec<usize>, is_described: bool) -> FileList {
+        let table = self.clone();
+        FileList::new(indexes.len(), move |at| {
+            let (file, values) = &table.found.files[indexes[at]];
+            let mut values = values.as_ref().clone();
+            if is_described {
+                values.extend([table.described(file)?, 0i64.into(), 0i64.into()]);
+            }
+            Ok(PartitionedFile::new_from_meta(file.clone()).with_partition_values(values))
+        })
     }
 
     /// A table for each store and format of the partitions in which the filters hold.
     async fn listed(&self, session: &dyn Session, filters: &[Expr]) -> Result<Vec<Self>> {
         let Some(unlisted) = &self.unlisted else { return Ok(vec![self.clone()]) };
         let all = unlisted.all().await?;
-        let wanted = self.of_partitions(session, filters, &all)?;
+        let wanted = self.of_partitions(session, filters, &all)?.into_iter().map(|at| &all[at]).collect();
 
         let mut tables: Vec<Self> = Vec::new();
         for (found, content) in unlisted.list(session, wanted, &self.content).await? {
@@ -325,15 +336,15 @@ impl FilesTable {
         Ok(tables)
     }
 
-    /// The files or partitions for whose values all these filters hold.
-    fn of_partitions<'a, T>(
+    /// The indexes of the files or partitions for whose values all these filters hold.
+    fn of_partitions<T>(
         &self,
         session: &dyn Session,
         filters: &[Expr],
-        files: &'a [WithValues<T>],
-    ) -> Result<Vec<&'a WithValues<T>>> {
+        files: &[WithValues<T>],
+    ) -> Result<Vec<usize>> {
         let filters = filters.iter().filter(|filter| self.is_decided(filter)).cloned();
-        let Some(filter) = conjunction(filters) else { return Ok(files.iter().collect()) };
+        let Some(filter) = conjunction(filters) else { return Ok(Vec::from_iter(0..files.len())) };
         let schema = Schema::new(self.directories().to_vec());
         let known = DFSchema::try_from(schema.clone())?;
         // Names are qualified by whoever asks.
@@ -346,7 +357,7 @@ impl FilesTable {
         let filter = firesteel_expressions::physical_expr(session, filter.data, &known)?;
         let (schema, mut kept) = (Arc::new(schema), Vec::new());
         let mut last: Option<(&Arc<Vec<ScalarValue>>, bool)> = None;
-        for entry in files {
+        for (index, entry) in files.iter().enumerate() {
             let holds = match last {
                 Some((values, holds)) if Arc::ptr_eq(values, &entry.1) => holds,
                 _ => {
@@ -361,7 +372,7 @@ impl FilesTable {
             };
             last = Some((&entry.1, holds));
             if holds {
-                kept.push(entry);
+                kept.push(index);
             }
         }
         Ok(kept)
@@ -436,7 +447,7 @@ impl TableProvider for FilesTable {
             file_counts::scanned(session, ScannedFiles { table: &index.table, read, skipped });
         }
         // There is nothing in them, and no footer either.
-        files.retain(|file| file.object_meta.size > 0);
+        files.retain(|at| self.found.files[*at].0.size > 0);
         if files.is_empty() {
             return Ok(Arc::new(EmptyExec::new(project_schema(self.table.table_schema(), projection)?)));
         }
@@ -444,10 +455,11 @@ impl TableProvider for FilesTable {
         let last = self.schema().fields().len() - 1;
         let reads = |at: usize| projection.is_none_or(|columns| columns.contains(&at));
         let (has_partitions, has_splits) = (reads(last - 1), reads(last - 1) || reads(last));
-        let table = if has_splits || reads(last - 2) {
-            for file in &mut files {
-                file.partition_values.extend([self.described(&file.object_meta)?, 0i64.into(), 0i64.into()]);
-            }
+        let is_described = has_splits || reads(last - 2);
+        // As DataFusion sorts a scan's files. It would only sort the bundles.
+        files.sort_by_key(|at| &self.found.files[*at].0.location);
+        let files = self.file_list(files, is_described);
+        let table = if is_described {
             self.table.clone()
         } else {
             TableSchema::builder(Arc::clone(self.table.file_schema()))
@@ -479,7 +491,7 @@ impl TableProvider for FilesTable {
 
         let partitions = session.config_options().execution.target_partitions;
         let files = FileScanConfigBuilder::new(store, source)
-            .with_file_groups(FileGroup::new(files).split_files(partitions))
+            .with_file_groups(FileGroup::new(files.entries()?).split_files(partitions))
             .with_projection_indices(projection.cloned())?
             .with_limit(limit)
             .build();

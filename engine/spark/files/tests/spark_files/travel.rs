@@ -61,3 +61,32 @@ async fn every_line_is_read_once_however_a_file_is_cut() {
         }
     }
 }
+
+#[tokio::test]
+async fn pieces_of_bundles_have_each_line_once_here_and_after_the_journey() {
+    const FILES: i32 = firesteel_operators::file_lists::UNBUNDLED_FILES_MAX as i32 + 9;
+    let context = read::context();
+    let directory = tempfile::tempdir().expect("a directory");
+    for file in 0..FILES {
+        let text = format!("{}\n{}\n", 2 * file, 2 * file + 1);
+        std::fs::write(directory.path().join(format!("{file:05}")), text).expect("a file");
+    }
+    let whole = plan(&context, "text", &directory.path().display().to_string()).await;
+    let entries: usize = files(&whole).file_groups.iter().map(|group| group.len()).sum();
+    assert!(entries < FILES as usize / 2, "{entries} entries");
+
+    let cut = files(&whole).repartitioned(97, 0, None).expect("pieces").expect("they are cut");
+    let mut first_groups = cut.downcast_ref::<FileScanConfig>().expect("a scan of files").clone();
+    first_groups.file_groups.truncate(2);
+    let here: Arc<dyn ExecutionPlan> = DataSourceExec::from_data_source(first_groups);
+    let sent = physical_plan_to_bytes_with_extension_codec(Arc::clone(&here), &FILES_CODEC).expect("bytes");
+    let arrived = physical_plan_from_bytes_with_extension_codec(&sent, &context.task_ctx(), &FILES_CODEC);
+    for scan in [here, arrived.expect("a plan")] {
+        let batches = collect(scan, context.task_ctx()).await.expect("rows");
+        let lines = batches.iter().flat_map(|batch| batch.column(0).as_string::<i32>().iter().flatten());
+        let mut found = Vec::from_iter(lines.map(|line| line.parse::<i32>().expect("a number")));
+        found.sort_unstable();
+        assert!(found.len() > 400, "{found:?}");
+        assert_eq!(found, Vec::from_iter(0..found.len() as i32));
+    }
+}

@@ -3,7 +3,6 @@
 use super::{OpenTable, functions, lineage};
 use ::arrow::datatypes::{DataType as Arrow, Schema};
 use datafusion::common::{Column, JoinType, NullEquality, ScalarValue};
-use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::provider_as_source;
 use datafusion::execution::SessionState;
 use datafusion::execution::object_store::ObjectStoreUrl;
@@ -56,14 +55,8 @@ struct KnownFiles {
 }
 
 impl FileStatistics for KnownFiles {
-    fn prune(
-        &self,
-        predicate: &PruningPredicate,
-        schema: &Schema,
-        files: &[PartitionedFile],
-    ) -> Option<Vec<bool>> {
-        let files =
-            files.iter().map(|file| self.files.get(file.path()).map(Arc::as_ref)).collect::<Option<_>>()?;
+    fn prune(&self, predicate: &PruningPredicate, schema: &Schema, files: &[&Path]) -> Option<Vec<bool>> {
+        let files = files.iter().map(|file| self.files.get(*file).map(Arc::as_ref)).collect::<Option<_>>()?;
         predicate.prune(&DataSkipping::new(files, schema, &self.ids)).ok()
     }
 }
