@@ -22,14 +22,19 @@ fn a_worker_is_given_up_when_nobody_there_answers_or_its_daemon_stays_away() {
     }
 }
 
-/// `ab` is a task on `a` that does not reach `b`. Each is answered with who is blamed, or with `-`.
+/// `ab` is a task on `a` that does not reach `b`. `ab?` is the end of a probe of that cut, and `ab?cb` one that has found `cb`. Each is answered with who is blamed, or with `-`.
 fn blamed(cuts: &str, pause: Duration) -> String {
     let mut health = HealthTracker::default();
     let mut now = Instant::now();
     let note = |ends: &str| {
         now += pause;
-        let cut = Cut { reader: ends[..1].to_owned(), source: ends[1..].to_owned() };
-        health.note(&cut, now).unwrap_or("-".to_owned())
+        let cut = |ends: &str| Cut { reader: ends[..1].to_owned(), source: ends[1..].to_owned() };
+        let blamed = match ends.split_once('?') {
+            None => health.note(&cut(ends), now),
+            Some((ends, "")) => health.note_probe(&cut(ends), &[], now),
+            Some((ends, found)) => health.note_probe(&cut(ends), &[cut(found)], now),
+        };
+        blamed.unwrap_or("-".to_owned())
     };
     cuts.split(' ').map(note).collect()
 }
@@ -40,7 +45,10 @@ fn the_host_that_failures_have_in_common_is_blamed() {
         ("ah bh", "-h"),
         ("ha hb", "-h"),
         ("ah ha hb", "--h"),
-        ("ah ah ah", "--h"),
+        ("ah ah?bh", "-h"),
+        ("ha ha ha ha?hb", "---h"),
+        ("ah ah? ah ah? ah ah?", "-----h"),
+        ("ah bh ah?ac", "-h-"),
         ("ab cd", "--"),
         // What it explains is not held against the other ends.
         ("ah bh ac", "-h-"),

@@ -131,7 +131,7 @@ async fn only_a_build_side_that_is_the_same_each_time_is_made_several_times() {
     ] {
         let sql = format!("SELECT b.v, count(*) FROM ({build}) b JOIN t f ON f.k = b.k GROUP BY b.v");
         let plan = keep_work_off_the_driver(unplaced_with(config.clone(), &sql).await, false).unwrap();
-        let shared = graph(&plan, false).unwrap().stages.values().any(|stage| stage.probe.is_some());
+        let shared = graph(&plan).unwrap().stages.values().any(|stage| stage.probe.is_some());
         assert_eq!(shared, is_shared, "{}", show_plan(plan.as_ref()));
     }
 }
@@ -151,7 +151,7 @@ async fn chance_is_harmless_only_while_nobody_shares_what_comes_of_it() {
         [(counted("random() < 0.5"), true), (joined("v > 0"), true), (joined("random() < 0.5"), false)]
     {
         let plan = keep_work_off_the_driver(unplaced_with(config.clone(), &sql).await, false).unwrap();
-        let graph = graph(&plan, false).unwrap();
+        let graph = graph(&plan).unwrap();
         let all = graph.stages.values().all(|stage| stage.repeatable);
         assert_eq!(all, is_repeatable, "{}", show_plan(plan.as_ref()));
         assert!(graph.results.iter().all(|id| graph.stages[id].repeatable), "the driver reads one run");

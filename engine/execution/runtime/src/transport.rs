@@ -7,17 +7,22 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion_distributed::grpc::{BoxCloneSyncChannel, create_worker_client};
 use datafusion_distributed::{ChannelResolver, WorkerChannel};
 use firesteel_common::Secret;
+use firesteel_proto::v1;
+use firesteel_proto::v1::shuffle_client::ShuffleClient;
 use firesteel_security::{ApplicationSecurity, ClientTls};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use http::{HeaderValue, header::AUTHORIZATION};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, OnceLock};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tonic::{Request, Status};
 use tower::util::MapRequest;
 use url::Url;
+
+/// Who does not answer within this is out of reach.
+pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Connects to executors, once each, and presents the application's token on every request.
 #[derive(Debug, Clone)]
@@ -77,6 +82,20 @@ impl ApplicationChannels {
     /// As [`Self::channel`], to a worker's own service.
     pub async fn worker(&self, address: &str) -> Result<BoxCloneSyncChannel> {
         self.dial(address, self.security.as_ref().map(|security| &security.to_workers)).await
+    }
+
+    /// On a new connection, and within [`ANSWER_TIMEOUT`]. Any answer will do.
+    pub async fn worker_answers(&self, address: &str, application_id: String) -> bool {
+        let answer = async {
+            self.forget(address);
+            let channel = self.worker(address).await.ok()?;
+            let request = v1::DiscardRequest { application_id, ..Default::default() };
+            match ShuffleClient::new(channel).discard(request).await {
+                Ok(_) => Some(()),
+                Err(status) => (status.code() != tonic::Code::Unavailable).then_some(()),
+            }
+        };
+        matches!(tokio::time::timeout(ANSWER_TIMEOUT, answer).await, Ok(Some(())))
     }
 
     async fn dial(&self, address: &str, tls: Option<&ClientTls>) -> Result<BoxCloneSyncChannel> {

@@ -5,6 +5,7 @@
 //! batch of each of them before it takes the second of any. So the open ones are bounded by a gate. Each read passes it in a
 //! task of its own: a stream that nobody polls for a while (the other side of a join goes first) must not keep a place in it.
 
+use crate::panics::lock;
 use crate::shuffle::decode::Decoder;
 use crate::shuffle::error::ShuffleError;
 use crate::shuffle::files::OutputFiles;
@@ -20,10 +21,10 @@ use firesteel_proto::v1;
 use firesteel_proto::v1::shuffle_client::ShuffleClient;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 use std::error::Error;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 use tonic::Code;
@@ -72,6 +73,8 @@ pub struct OutputReader {
     gate: Arc<Semaphore>,
     file_gate: Arc<Semaphore>,
     files: Arc<OutputFiles>,
+    /// The addresses that have not answered their last fetch, for all patience. The next one asks only once.
+    silent: Arc<Mutex<HashSet<String>>>,
 }
 
 impl OutputReader {
@@ -84,7 +87,12 @@ impl OutputReader {
         let cores =
             tokio::runtime::Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers());
         let file_gate = Arc::new(Semaphore::new(READS_MAX.min(FILE_READS_PER_CORE * cores)));
-        Self { application, channels, local, gate, file_gate, files: Arc::default() }
+        Self { application, channels, local, gate, file_gate, files: Arc::default(), silent: Arc::default() }
+    }
+
+    /// Whether the worker at this address can be reached from here.
+    pub async fn reaches(&self, address: &str) -> bool {
+        self.channels.worker_answers(address, self.application.to_string()).await
     }
 
     /// The batches of one partition. Nothing is read before the stream is polled. `inputs` is how many such streams share
@@ -224,9 +232,16 @@ impl Reading {
         let gate = Arc::clone(&self.reader.gate);
         let channels = self.reader.channels.clone();
         let address = self.address.clone();
+        let pauses = if lock(&self.reader.silent).contains(&address) { &[][..] } else { &REMOTE_PAUSES };
         let fetched =
-            SpawnedTask::spawn(async move { fetch_patiently(&gate, &channels, &address, &request).await });
+            SpawnedTask::spawn(
+                async move { fetch_patiently(&gate, &channels, &address, &request, pauses).await },
+            );
         let fetched = fetched.await.map_err(|stopped| lost(block, stopped))?;
+        match fetched.as_ref().is_err_and(|status| !is_final(status)) {
+            true => lock(&self.reader.silent).insert(self.address.clone()),
+            false => lock(&self.reader.silent).remove(&self.address),
+        };
         fetched.map_err(|status| ShuffleError::Lost {
             output: block.output.clone(),
             reason: format!("{}: {}", self.address, status.message()),
@@ -259,8 +274,9 @@ async fn fetch_patiently(
     channels: &ApplicationChannels,
     address: &str,
     request: &v1::FetchRequest,
+    pauses: &[Duration],
 ) -> Result<v1::FetchedBytes, tonic::Status> {
-    let mut pauses = REMOTE_PAUSES.iter();
+    let mut pauses = pauses.iter();
     loop {
         let fetched = match channels.worker(address).await {
             Ok(channel) => {

@@ -110,6 +110,10 @@ pub enum Layout {
 
 #[async_trait]
 impl DataWriter for SinkWriter {
+    fn is_seen_before_commit(&self) -> bool {
+        matches!(self.layout, Layout::SingleFile { .. })
+    }
+
     fn format(&self) -> &str {
         self.file_type.registry_name()
     }

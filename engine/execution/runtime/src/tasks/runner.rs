@@ -49,7 +49,7 @@ const MEMORY_LOOK: Duration = Duration::from_millis(20);
 pub struct TaskRunner {
     runtime: Arc<RuntimeEnv>,
     directory: Arc<OutputDirectory>,
-    reader: OutputReader,
+    pub(super) reader: OutputReader,
     cached: Arc<CachedReader>,
     broadcasts: BroadcastCache,
     filters: FilterHub,

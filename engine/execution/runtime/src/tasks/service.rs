@@ -75,6 +75,11 @@ impl Tasks for TaskService {
         Ok(Response::new(v1::MeasureResponse { tasks, file_wait_ms }))
     }
 
+    async fn probe(&self, request: Request<v1::ProbeRequest>) -> Result<Response<v1::ProbeResponse>, Status> {
+        let answers = self.runner.reader.reaches(&request.into_inner().address).await;
+        Ok(Response::new(v1::ProbeResponse { answers }))
+    }
+
     async fn forget(
         &self,
         request: Request<v1::ForgetRequest>,

@@ -10,7 +10,7 @@ use crate::driver::planning::{Planned, planning_session};
 use crate::driver::prelude::PreludeRuns;
 use crate::driver::prepare::{Room, choose, prepare, state_on};
 use crate::driver::progress::ProgressBoard;
-use crate::driver::reach::{ANSWER_TIMEOUT, Reach, UnderWay, news};
+use crate::driver::reach::{Reach, UnderWay, news};
 use crate::driver::runs::Query;
 use crate::driver::stages::show_plan;
 use crate::driver::writes::Writes;
@@ -39,7 +39,7 @@ use firesteel_runtime::plans::optimized::{
 };
 use firesteel_runtime::settings::{Mode, Settings};
 use firesteel_runtime::shuffle::OutputReader;
-use firesteel_runtime::transport::ApplicationChannels;
+use firesteel_runtime::transport::{ANSWER_TIMEOUT, ApplicationChannels};
 use firesteel_sources::{Registry, file_counts};
 use std::collections::BTreeSet;
 use std::sync::{Arc, MutexGuard};
@@ -54,7 +54,7 @@ pub struct ClusterBackend {
     pub(super) channels: ApplicationChannels,
     pub(super) board: ProgressBoard,
     pub(super) reach: Reach,
-    view: watch::Receiver<MasterView>,
+    pub(super) view: watch::Receiver<MasterView>,
     pub(super) jobs: Jobs,
     pub(super) loads: ExecutorLoads,
     pub(super) reader: OutputReader,

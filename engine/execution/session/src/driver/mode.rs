@@ -315,6 +315,12 @@ pub fn stages_would_help(error: &DataFusionError) -> bool {
     find_shuffle_error(error).is_none() && (out_of_memory || was_kept_waiting || is_retryable(error))
 }
 
+/// Whether a pipelined query may have failed because one host has not reached another.
+pub fn is_of_a_connection(error: &DataFusionError) -> bool {
+    let is_of_a_source = SourceError::find(error).is_some();
+    !is_of_a_source && (is_retryable(error) || error.to_string().contains(LOST_OUTPUT))
+}
+
 /// Whether the same query may well not fail again: a store has not answered, or a connection between two executors broke.
 pub fn is_retryable(error: &DataFusionError) -> bool {
     if let Some(error) = SourceError::find(error) {

@@ -183,7 +183,7 @@ pub async fn prepare(
         false => (plan, Vec::new()),
     };
     let plan = if is_on(Rule::FastWindows) { with_group_limits(plan)? } else { plan };
-    let mut graph = graph(&plan, write.as_ref().is_some_and(|(_, run)| run.directory.is_some()))?;
+    let mut graph = graph(&plan)?;
     graph.filter(&scope, &filters);
     // A task that is measured reports once what its operators did.
     if purpose == Purpose::Measure {

@@ -8,14 +8,11 @@ use crate::error::RunError;
 use datafusion_distributed::GetWorkerInfoRequest;
 use datafusion_distributed::grpc::create_worker_client;
 use firesteel_common::exclusion::ExclusionReason;
-use firesteel_runtime::transport::ApplicationChannels;
+use firesteel_runtime::transport::{ANSWER_TIMEOUT, ApplicationChannels};
 use futures::future::join_all;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, watch};
-
-/// Who does not answer within this is out of reach.
-pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Cloning shares it.
 #[derive(Clone)]

@@ -5,7 +5,7 @@ use crate::driver::commit::RunCommit;
 use crate::driver::filters::FilterExchange;
 use crate::driver::fleet::Executor;
 use crate::driver::held_rows::{HeldRows, IN_MEMORY_BYTES};
-use crate::driver::jobs::{Command, KeptOutput, Purpose, StagedQuery, VirtualUrls};
+use crate::driver::jobs::{Command, KeptOutput, Purpose, StagedQuery, VirtualUrls, exclude_unreachable};
 use crate::driver::metering::Metering;
 use crate::driver::mode::{self, Choice};
 use crate::driver::pipelined::{Routes, TrackedChannels};
@@ -103,6 +103,9 @@ impl Query<'_> {
             // A connection can break though both ends live. What an executor says itself has no source here.
             let call_broke =
                 find_error::<tonic::Status>(cause).is_some_and(|status| status.source().is_some());
+            if dead == 0 && mode::is_of_a_connection(cause) {
+                exclude_unreachable(cluster, &executors).await;
+            }
             // In `auto` it goes on in stages, where only what has failed runs again.
             let is_retryable = self.settings.mode == Mode::Pipelined
                 && !self.outputs.have_begun()

@@ -84,6 +84,10 @@ impl WriteExec {
         self.requirements.is_rebalanced
     }
 
+    pub fn is_seen_before_commit(&self) -> bool {
+        self.writer.is_seen_before_commit()
+    }
+
     /// The writer's columns of a partition, checked for NULLs where they may have none.
     fn rows(&self, partition: usize, context: &Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         let (schema, given) = (Arc::clone(&self.writer_schema), self.input.schema());

@@ -40,6 +40,11 @@ pub trait DataWriter: fmt::Debug + Send + Sync {
         true
     }
 
+    /// Whether others may see the rows of an attempt whose message is never committed: they do in a topic.
+    fn is_seen_before_commit(&self) -> bool {
+        true
+    }
+
     /// A partition may be written by several attempts, also at once; the message of one of them is committed.
     async fn write(
         &self,

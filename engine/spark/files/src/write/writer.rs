@@ -88,6 +88,10 @@ impl FileWriter {
 
 #[async_trait]
 impl DataWriter for FileWriter {
+    fn is_seen_before_commit(&self) -> bool {
+        false
+    }
+
     fn format(&self) -> &str {
         &self.format
     }

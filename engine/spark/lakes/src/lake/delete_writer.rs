@@ -99,6 +99,10 @@ pub fn delete_write_plan<'f>(
 
 #[async_trait]
 impl DataWriter for DeleteWriter {
+    fn is_seen_before_commit(&self) -> bool {
+        false
+    }
+
     fn format(&self) -> &str {
         &self.format
     }

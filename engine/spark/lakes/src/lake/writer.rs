@@ -98,6 +98,10 @@ struct TaskOutput<'a> {
 
 #[async_trait]
 impl DataWriter for LakeWriter {
+    fn is_seen_before_commit(&self) -> bool {
+        false
+    }
+
     fn format(&self) -> &str {
         &self.format
     }

@@ -1,12 +1,12 @@
 //! The stages of a distributed plan, as the scheduler needs them.
 
+use crate::driver::jobs::effects::{Effects, effects};
 use crate::driver::jobs::sizing::{Regrouping, Writers};
 use crate::driver::jobs::skew::probe_side;
 use crate::driver::regrouping::regrouping;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::execution_plan::CardinalityEffect;
 use datafusion_distributed::{
     BroadcastExec, DistributedLeafExec, NetworkBoundaryExt, NetworkBroadcastExec, NetworkCoalesceExec,
     NetworkShuffleExec, Stage,
@@ -15,7 +15,6 @@ use firesteel_engine_core::{Input, InputKind, JobId, JobSpec, StageId, StageSpec
 use firesteel_runtime::cached::CachedScanExec;
 use firesteel_runtime::filters::PlacedFilter;
 use firesteel_runtime::repeatable::is_repeatable;
-use firesteel_sources::write::WriteExec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -28,8 +27,6 @@ pub struct Graph {
     pub query: u128,
     /// What its run-time filters are known by; empty if it has none.
     pub filter_scope: String,
-    /// Its files count only once they are committed.
-    writes_directory: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -49,15 +46,14 @@ pub struct GraphStage {
     pub regrouping: Option<Regrouping>,
     /// Running a task again puts the same rows into the same partitions, or nobody could tell.
     pub repeatable: bool,
-    /// Others may see what an attempt has done that does not count. So none is copied, or interrupted to make room.
-    pub has_effects: bool,
+    pub effects: Effects,
     /// The worker that has most of what each task reads of cached tables; empty if the stage reads none.
     pub near: Vec<Option<String>>,
 }
 
 /// Reads the graph from a plan whose stages have not been sent anywhere yet.
-pub fn graph(plan: &Arc<dyn ExecutionPlan>, writes_directory: bool) -> Result<Graph> {
-    let mut graph = Graph { writes_directory, ..Graph::default() };
+pub fn graph(plan: &Arc<dyn ExecutionPlan>) -> Result<Graph> {
+    let mut graph = Graph::default();
     let mut results = Vec::new();
     collect(plan, &mut results, &mut graph, false)?;
     graph.results = results;
@@ -108,7 +104,6 @@ fn collect(
     let probe = probe_side(&stage.plan);
     let partitions_per_reader =
         plan.is::<NetworkShuffleExec>().then(|| plan.properties().partitioning.partition_count() as u32);
-    let has_effects = has_effects(&stage.plan, graph.writes_directory);
     let shape = GraphStage {
         tasks,
         inputs,
@@ -119,25 +114,11 @@ fn collect(
         probe,
         regrouping: regrouping(&stage.plan),
         repeatable,
-        has_effects,
+        effects: effects(&stage.plan),
         near,
     };
     graph.stages.insert(id, shape);
     Ok(())
-}
-
-/// Kafka gets messages before any commit, and a function over partitions is how users write to what we do not know. A function that
-/// answers each row is taken to do no more than that.
-fn has_effects(part: &Arc<dyn ExecutionPlan>, writes_directory: bool) -> bool {
-    let is_own = match part.downcast_ref::<WriteExec>() {
-        Some(write) => !writes_directory && !write.is_rebalanced(),
-        None => {
-            part.name() == firesteel_operators::USER_CODE
-                && !matches!(part.cardinality_effect(), CardinalityEffect::Equal)
-        }
-    };
-    let mut inputs = part.children().into_iter().filter(|_| !part.is_network_boundary());
-    is_own || inputs.any(|input| has_effects(input, writes_directory))
 }
 
 /// Where the tasks of a stage would like to be, by the largest cached table that it reads; empty if it reads none.
@@ -221,7 +202,7 @@ impl Graph {
             after: shape.after.iter().map(|&earlier| StageId(earlier)).collect(),
             asks: (shape.probe.is_some() || shape.regrouping.is_some()) && !self.results.contains(&stage),
             repeatable: shape.repeatable,
-            has_effects: shape.has_effects,
+            has_effects: shape.effects != Effects::None,
             near: shape.near.iter().map(|near| near.as_deref().map(WorkerKey::from)).collect(),
         });
         JobSpec {

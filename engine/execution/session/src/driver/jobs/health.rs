@@ -1,13 +1,14 @@
 //! Which host is at fault when tasks fail, or cannot reach workers that the driver reaches. Pure.
 //!
 //! A failed fetch has two ends, and either may be the cause. The host that such failures have in common is the one to leave out.
+//! Failures of one pair alone do not tell, so a third host tries both ends.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 /// An older failure says nothing about the network of now.
 const MEMORY: Duration = Duration::from_secs(300);
-/// Between two hosts alone either end will do, once it has happened so often.
+/// If a third host reaches both ends, either will do, once it has happened so often.
 const FAILURES_OF_A_PAIR_MAX: u32 = 3;
 /// A single failed task may be chance.
 const FAILED_TASKS_MAX: u32 = 2;
@@ -52,17 +53,23 @@ impl HealthTracker {
         let count = self.cuts.get(cut).map_or(0, |failures| failures.count) + 1;
         self.cuts.insert(cut.clone(), Failures { count, last: now });
 
-        let worker = if self.peers(&cut.source) > 1 {
-            &cut.source
-        } else if self.peers(&cut.reader) > 1 {
-            &cut.reader
-        } else if count >= FAILURES_OF_A_PAIR_MAX {
-            &cut.source
-        } else {
-            return None;
-        };
-        self.cuts.retain(|cut, _| cut.reader != *worker && cut.source != *worker);
-        Some(worker.clone())
+        let worker = [&cut.source, &cut.reader].into_iter().find(|end| self.peers(end) > 1)?;
+        Some(self.blame(worker))
+    }
+
+    /// A third host has tried the ends of a cut that was noted, and has found these further cuts. Returns the worker to blame.
+    pub fn note_probe(&mut self, cut: &Cut, found: &[Cut], now: Instant) -> Option<String> {
+        // Without an entry, one end has been blamed meanwhile.
+        let count = self.cuts.get(cut)?.count;
+        match found.first() {
+            Some(further) => self.note(further, now),
+            None => (count >= FAILURES_OF_A_PAIR_MAX).then(|| self.blame(&cut.source)),
+        }
+    }
+
+    fn blame(&mut self, worker: &str) -> String {
+        self.cuts.retain(|cut, _| cut.reader != worker && cut.source != worker);
+        worker.to_owned()
     }
 
     /// Of a stage that has finished, so that its code is not at fault. Returns the workers that lack what the others have: all of the

@@ -5,11 +5,11 @@
 //! too long: the master still hears of a worker whose port a firewall has closed.
 
 use crate::driver::jobs::health::Cut;
-use crate::driver::reach::{ANSWER_TIMEOUT, Reach};
+use crate::driver::reach::Reach;
 use firesteel_engine_core::AttemptId;
 use firesteel_proto::v1;
-use firesteel_proto::v1::shuffle_client::ShuffleClient;
-use firesteel_runtime::transport::ApplicationChannels;
+use firesteel_proto::v1::tasks_client::TasksClient;
+use firesteel_runtime::transport::{ANSWER_TIMEOUT, ApplicationChannels};
 use futures::future::join_all;
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
@@ -86,23 +86,29 @@ pub async fn look(
     application_id: String,
 ) -> Answers {
     let executors = join_all(executors.iter().map(|address| reach.answers(address)));
-    match tokio::join!(daemon_answers(channels, host, application_id), executors) {
+    match tokio::join!(channels.worker_answers(host, application_id), executors) {
         (true, _) => Answers::Daemon,
         (false, executors) if executors.contains(&true) => Answers::Executor,
         (false, _) => Answers::Nobody,
     }
 }
 
-/// Any answer will do.
-async fn daemon_answers(channels: &ApplicationChannels, address: &str, application_id: String) -> bool {
-    let answer = async {
-        channels.forget(address);
-        let channel = channels.worker(address).await.ok()?;
-        let request = v1::DiscardRequest { application_id, ..Default::default() };
-        match ShuffleClient::new(channel).discard(request).await {
-            Ok(_) => Some(()),
-            Err(status) => (status.code() != tonic::Code::Unavailable).then_some(()),
-        }
+/// Two hosts, and how the driver finds an executor on the first and the worker of the second.
+pub struct Route {
+    pub ends: Cut,
+    pub executor: String,
+    pub worker: String,
+}
+
+/// Has the executors try these routes, and returns those that are cut. An executor that does not say counts for nothing.
+pub async fn cut_routes(channels: &ApplicationChannels, routes: Vec<Route>) -> Vec<Cut> {
+    let cut = async |route: Route| {
+        let call = async {
+            let channel = channels.channel(&route.executor).await.ok()?;
+            TasksClient::new(channel).probe(v1::ProbeRequest { address: route.worker }).await.ok()
+        };
+        let response = tokio::time::timeout(2 * ANSWER_TIMEOUT, call).await.ok()??;
+        (!response.into_inner().answers).then_some(route.ends)
     };
-    matches!(tokio::time::timeout(ANSWER_TIMEOUT, answer).await, Ok(Some(())))
+    join_all(routes.into_iter().map(cut)).await.into_iter().flatten().collect()
 }

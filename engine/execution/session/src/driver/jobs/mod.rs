@@ -5,6 +5,7 @@
 //! runs ([`query`]) hands its fragments over and reads its results from the outputs of its last stages.
 
 mod attempts;
+mod effects;
 mod filters;
 mod graph;
 mod health;
@@ -15,8 +16,10 @@ mod query;
 mod runner;
 mod sizing;
 mod skew;
+mod survey;
 
 pub(super) use attempts::{Order, Outcome, run as run_attempt};
+pub use effects::Effects;
 pub use graph::{Graph, GraphStage, graph, near};
 pub use health::{Cut, HealthTracker, Trials};
 pub use hosts::{ABSENCE_MAX, Answers, Verdict, judge};
@@ -25,3 +28,4 @@ pub use query::{KeptOutput, Purpose, StagedQuery, VirtualUrls};
 pub use runner::{Command, Jobs};
 pub use sizing::{Assignment, Group, Measured, Regrouping, Sizing, Writers};
 pub use skew::{Share, Shares, Skew};
+pub(super) use survey::exclude_unreachable;

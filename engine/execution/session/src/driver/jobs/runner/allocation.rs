@@ -4,6 +4,7 @@ use super::Runner;
 use crate::driver::Attached;
 use crate::driver::allocator::{Allocator, Load};
 use crate::driver::fleet::Executor;
+use crate::driver::jobs::effects::Effects;
 use crate::driver::link::MasterView;
 use firesteel_common::ExecutorState;
 use firesteel_common::allocation::Allocation;
@@ -72,7 +73,7 @@ impl Runner {
         let mut fleet = self.reach.fleet();
         let (has_queries, mut used) = fleet.take_activity();
         let mut pinned = used.clone();
-        let with_effects = self.attempts.values().filter(|attempt| attempt.has_effects);
+        let with_effects = self.attempts.values().filter(|attempt| attempt.effects == Effects::Intended);
         pinned.extend(with_effects.map(|attempt| attempt.executor));
         used.append(&mut own.launched);
         let is_busy = |number: u32| used.contains(&number) || self.scheduler.is_busy(ExecutorId(number));

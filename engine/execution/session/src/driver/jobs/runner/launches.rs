@@ -2,12 +2,14 @@
 
 use super::{INLINE_PAIRS_MAX, Runner, RunningAttempt};
 use crate::driver::jobs::attempts::{self, Order, Outcome};
+use crate::driver::jobs::effects::Effects;
 use crate::driver::jobs::graph::Graph;
 use crate::driver::jobs::health::Cut;
 use crate::driver::jobs::hosts::{Reader, Unread};
 use crate::driver::jobs::inputs::{MapStatus, StageOutputs, output_id};
 use crate::driver::jobs::runner::Command;
 use crate::driver::jobs::sizing::Sizing;
+use firesteel_common::exclusion::ExclusionReason;
 use firesteel_common::shuffle::OutputId;
 use firesteel_engine_core::{AttemptId, Event, ExecutorId, Failure, Hints, Output, Place, TaskId, WorkerKey};
 use firesteel_proto::v1;
@@ -25,6 +27,12 @@ impl Runner {
             let _ = own.send(Command::Ended { attempt, executor: executor.0, outcome });
             return;
         };
+        if let Some(worker) = self.closed_cache(attempt) {
+            let outcome =
+                Outcome::Impossible(format!("cached rows are lost: worker {worker} does not answer"));
+            let _ = own.send(Command::Ended { attempt, executor: executor.0, outcome });
+            return;
+        }
         let Some(order) = self.order(attempt, executor, hints) else {
             let outcome = Outcome::Impossible(format!("{attempt} has no fragment"));
             let _ = own.send(Command::Ended { attempt, executor: executor.0, outcome });
@@ -39,12 +47,19 @@ impl Runner {
         });
         let stage =
             self.jobs.get(&attempt.task.job).and_then(|job| job.graph.stages.get(&attempt.task.stage.0));
-        let has_effects = stage.is_some_and(|stage| stage.has_effects);
-        self.attempts.insert(
-            attempt,
-            RunningAttempt { call: running.abort_handle(), executor: executor.0, has_effects },
-        );
+        let effects = stage.map_or(Effects::None, |stage| stage.effects);
+        self.attempts
+            .insert(attempt, RunningAttempt { call: running.abort_handle(), executor: executor.0, effects });
         self.changed(attempt.task.job);
+    }
+
+    /// A worker with cached rows that the attempt reads, and whose port is known to be closed. A task would find that out
+    /// only after half a minute.
+    fn closed_cache(&self, attempt: AttemptId) -> Option<String> {
+        let stage = self.jobs.get(&attempt.task.job)?.graph.stages.get(&attempt.task.stage.0)?;
+        let worker = stage.near.get(attempt.task.task as usize)?.as_ref()?;
+        let reason = self.reach.fleet().exclusions().get(worker)?.reason;
+        (reason == ExclusionReason::PortClosed).then(|| worker.clone())
     }
 
     /// What the executor is told about an attempt.

@@ -3,7 +3,7 @@
 use super::{Command, Runner};
 use crate::driver::fleet::Executor;
 use crate::driver::jobs::health::Cut;
-use crate::driver::jobs::hosts::{self, Absence, Answers, Reader, Unread, Verdict};
+use crate::driver::jobs::hosts::{self, Absence, Answers, Reader, Route, Unread, Verdict};
 use crate::driver::jobs::query::ResultPlace;
 use firesteel_common::exclusion::ExclusionReason;
 use firesteel_engine_core::{AttemptId, Event, ExecutorId, Failure, JobId, Output, Place, WorkerKey};
@@ -104,11 +104,48 @@ impl Runner {
 
     /// Tasks have not reached a worker that the driver reaches.
     fn exclude_for(&mut self, cuts: Vec<Cut>) {
-        for cut in cuts {
-            let is_explained = [&cut.reader, &cut.source].iter().any(|end| self.reach.fleet().excludes(end));
-            if !is_explained && let Some(worker) = self.health.note(&cut, Instant::now()) {
+        for cut in &cuts {
+            if !self.is_explained(cut)
+                && let Some(worker) = self.health.note(cut, Instant::now())
+            {
                 self.exclude(&worker, ExclusionReason::CutOff);
             }
+        }
+        for cut in BTreeSet::from_iter(cuts).into_iter().filter(|cut| !self.is_explained(cut)) {
+            self.probe_cut(cut);
+        }
+    }
+
+    fn is_explained(&self, cut: &Cut) -> bool {
+        [&cut.reader, &cut.source].iter().any(|end| self.reach.fleet().excludes(end))
+    }
+
+    /// Does a third host reach the source, and does the reader reach the third?
+    fn probe_cut(&self, cut: Cut) {
+        let Some(own) = self.own.upgrade() else { return };
+        let route = |reader: &String, source: &String| {
+            let executor = self.executors.values().find(|executor| executor.worker == *reader)?;
+            let ends = Cut { reader: reader.clone(), source: source.clone() };
+            Some(Route { ends, executor: executor.address.clone(), worker: self.hosts.get(source)?.clone() })
+        };
+        let mut workers = self.executors.values().map(|executor| &executor.worker);
+        let third = workers.find(|worker| ![&cut.reader, &cut.source].contains(worker));
+        let routes = third.map(|third| [route(third, &cut.source), route(&cut.reader, third)]);
+        let routes = Vec::from_iter(routes.into_iter().flatten().flatten());
+
+        let channels = self.channels.clone();
+        tokio::spawn(async move {
+            let found = hosts::cut_routes(&channels, routes).await;
+            let _ = own.send(Command::CutProbed { cut, found });
+        });
+    }
+
+    pub(super) fn cut_probed(&mut self, cut: &Cut, mut found: Vec<Cut>) {
+        found.retain(|further| !self.is_explained(further));
+        if !self.is_explained(cut)
+            && let Some(worker) = self.health.note_probe(cut, &found, Instant::now())
+        {
+            self.exclude(&worker, ExclusionReason::CutOff);
         }
     }
 

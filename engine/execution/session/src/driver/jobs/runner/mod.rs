@@ -12,8 +12,9 @@ pub use job::Job;
 use crate::driver::Attached;
 use crate::driver::fleet::Executor;
 use crate::driver::jobs::attempts::Outcome;
+use crate::driver::jobs::effects::Effects;
 use crate::driver::jobs::graph::Graph;
-use crate::driver::jobs::health::HealthTracker;
+use crate::driver::jobs::health::{Cut, HealthTracker};
 use crate::driver::jobs::hosts::{Absence, Answers, Reader, Unread};
 use crate::driver::jobs::pictures::picture;
 use crate::driver::jobs::query::{Fragment, KeptOutput, News, TaskKeyParts};
@@ -110,6 +111,11 @@ pub enum Command {
         worker: String,
         answers: Answers,
     },
+    /// A third host has tried the ends of a cut, and has found these further ones.
+    CutProbed {
+        cut: Cut,
+        found: Vec<Cut>,
+    },
 }
 
 /// The jobs of the application.
@@ -170,8 +176,7 @@ impl Jobs {
 struct RunningAttempt {
     call: AbortHandle,
     executor: u32,
-    /// See [`crate::driver::jobs::GraphStage::has_effects`].
-    has_effects: bool,
+    effects: Effects,
 }
 
 struct Runner {
@@ -308,6 +313,7 @@ impl Runner {
                 }
             }
             Command::HostProbed { worker, answers } => self.host_probed(worker, answers),
+            Command::CutProbed { cut, found } => self.cut_probed(&cut, found),
         }
     }
 
