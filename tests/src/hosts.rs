@@ -4,6 +4,7 @@ use crate::cluster::{Cluster, Run, binary};
 use crate::netns::Lab;
 use crate::procs;
 use rustix::process::Signal;
+use std::cell::RefCell;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -12,6 +13,14 @@ use std::time::Duration;
 /// The master and `submit` run on a further host.
 pub struct Hosts {
     pub cluster: Cluster,
+    frozen: RefCell<Vec<i32>>,
+}
+
+impl Drop for Hosts {
+    /// They would not notice that their worker has ended.
+    fn drop(&mut self) {
+        self.frozen.take().into_iter().for_each(|pid| procs::kill(pid, Signal::KILL));
+    }
 }
 
 /// Of all hosts together, since they have started.
@@ -38,7 +47,7 @@ impl Usage {
 impl Hosts {
     /// Says why not, where that needs rights that we lack.
     pub fn start(hosts: usize, cores: u32) -> Result<Self, String> {
-        Ok(Self { cluster: Cluster::start_on_hosts(Lab::new(hosts)?, cores) })
+        Ok(Self { cluster: Cluster::start_on_hosts(Lab::new(hosts)?, cores), frozen: RefCell::default() })
     }
 
     /// The statement that declares the table `t`. Each of its files has `file_bytes`, and the numbers `v` below `rows` in 30 groups `k`.
@@ -78,13 +87,68 @@ impl Hosts {
         self.cluster.lab().close_port(host, port);
     }
 
+    /// Its worker, and all that this has launched.
+    fn processes(&self, host: usize) -> Vec<i32> {
+        let mut family = vec![self.cluster.workers[host].pid()];
+        let mut next = 0;
+        while let Some(&parent) = family.get(next) {
+            family.extend(procs::children(parent));
+            next += 1;
+        }
+        family
+    }
+
+    /// As if it had lost its power: no connection is closed.
+    pub fn vanish(&self, host: usize) {
+        self.cluster.lab().isolate(host);
+        self.processes(host).into_iter().for_each(|pid| procs::kill(pid, Signal::KILL));
+    }
+
+    /// Its kernel still answers, but no process goes on.
+    pub fn freeze(&self, host: usize) {
+        let processes = self.processes(host);
+        processes.iter().for_each(|pid| procs::kill(*pid, Signal::STOP));
+        self.frozen.borrow_mut().extend(processes);
+    }
+
+    pub fn terminate_worker(&self, host: usize) {
+        self.cluster.workers[host].signal(Signal::TERM);
+    }
+
+    /// For 20 s no host reaches any other.
+    pub fn lose_switch(&self) {
+        let lab = self.cluster.lab();
+        (0..lab.nodes()).for_each(|host| lab.isolate(host));
+        // The length of the outage.
+        std::thread::sleep(Duration::from_secs(20));
+        lab.heal();
+    }
+
+    /// Executors that start there from now on have one page for their map outputs.
+    pub fn fill_shuffle_disk(&self, host: usize) {
+        let shuffle = self.cluster.dir().join("disk/shuffle");
+        self.mount(
+            host,
+            &["-t".as_ref(), "tmpfs".as_ref(), "-osize=4k".as_ref(), "tmpfs".as_ref(), &shuffle],
+        );
+    }
+
+    pub fn damage_map_outputs(&self, host: usize) {
+        let outputs = files_below(&self.cluster.worker_dir(host).join("shuffle"));
+        assert!(flip_a_bit_of_each(outputs) > 0, "host {host} has no map output");
+    }
+
+    /// Of all hosts.
+    pub fn damage_spills(&self) {
+        let mut files =
+            Vec::from_iter(self.cluster.scratch_directories().iter().flat_map(|dir| files_below(dir)));
+        files.retain(|file| file.to_string_lossy().contains("/datafusion-"));
+        assert!(flip_a_bit_of_each(files) > 0, "nothing has been spilled");
+    }
+
     /// Its executors run for 3 ms in each second, as long as they live.
     pub fn starve(&self, host: usize) {
-        let supervisors = procs::children(self.cluster.workers[host].pid());
-        let below =
-            |parents: &[i32]| Vec::from_iter(parents.iter().flat_map(|parent| procs::children(*parent)));
-        let children = below(&supervisors);
-        let family = [below(&children), children].concat();
+        let family = self.processes(host);
         let executors = self.cluster.engines("executor").into_iter().map(|executor| executor.pid);
         let own = Vec::from_iter(executors.filter(|pid| family.contains(pid)));
         assert!(!own.is_empty(), "no executor runs on host {host}");
@@ -123,11 +187,12 @@ impl Hosts {
         for file in std::fs::read_dir(&table).expect("the table") {
             make(&other.join(file.expect("a file").file_name()));
         }
+        self.mount(host, &["--bind".as_ref(), &other, &table]);
+    }
+
+    fn mount(&self, host: usize, arguments: &[&Path]) {
         let worker = format!("--target={}", self.cluster.workers[host].pid());
-        let mounted = Command::new("nsenter")
-            .args(["--mount", &worker, "mount", "--bind"])
-            .args([other, table])
-            .status();
+        let mounted = Command::new("nsenter").args(["--mount", &worker, "mount"]).args(arguments).status();
         assert!(mounted.expect("nsenter runs").success());
     }
 
@@ -162,14 +227,28 @@ pub fn link_copies(original: &Path, directory: &Path, files: u64) {
 
 /// How many there are in a directory and below it.
 pub fn parquet_files(directory: &Path) -> usize {
-    let count = |path: PathBuf| match path.is_dir() {
-        true => parquet_files(&path),
-        false => usize::from(path.extension().is_some_and(|extension| extension == "parquet")),
+    let is_parquet = |path: &&PathBuf| path.extension().is_some_and(|extension| extension == "parquet");
+    files_below(directory).iter().filter(is_parquet).count()
+}
+
+fn files_below(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).expect("a directory");
+    let files = |path: PathBuf| if path.is_dir() { files_below(&path) } else { vec![path] };
+    entries.flat_map(|entry| files(entry.expect("an entry").path())).collect()
+}
+
+/// Late in each file that has rows, where a reader has not been yet. Returns how many these are.
+fn flip_a_bit_of_each(files: Vec<PathBuf>) -> usize {
+    const ROWS_BYTES_MIN: u64 = 4096;
+    let flip = |path: &PathBuf| {
+        let file = std::fs::File::options().read(true).write(true).open(path).ok()?;
+        let size = file.metadata().ok().filter(|file| file.len() >= ROWS_BYTES_MIN)?.len();
+        let at = size - size / 8;
+        let mut byte = [0];
+        file.read_exact_at(&mut byte, at).ok()?;
+        file.write_all_at(&[byte[0] ^ 1], at).ok()
     };
-    std::fs::read_dir(directory)
-        .expect("a directory")
-        .map(|entry| count(entry.expect("an entry").path()))
-        .sum()
+    files.iter().filter_map(flip).count()
 }
 
 fn number(text: Option<&str>) -> u64 {

@@ -10,6 +10,7 @@ pub mod csv;
 pub mod databases;
 pub mod disk;
 pub mod duckdb;
+pub mod faults;
 pub mod flow;
 pub mod history;
 pub mod hold;

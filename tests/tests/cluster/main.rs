@@ -1,5 +1,6 @@
 //! Whole clusters of the real programs, and what holds for the tree as a whole. One binary: each would link the same crates again.
 
+mod ailing;
 mod answers;
 mod architecture;
 mod backups;
@@ -36,6 +37,7 @@ mod judge;
 mod kafka;
 mod lake_faults;
 mod local_mode;
+mod many_files;
 mod masters;
 mod ml;
 mod notebooks;

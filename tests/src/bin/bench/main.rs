@@ -87,6 +87,9 @@ struct Args {
     /// Rounds of faults under load.
     #[arg(long, default_value_t = 200)]
     chaos_rounds: usize,
+    /// Rounds of each fault of `wide-cluster`, each with the next host ailing. FIRESTEEL_TEST_CASE chooses faults by their names.
+    #[arg(long, default_value_t = 10)]
+    fault_rounds: usize,
     /// Rounds of the launch measurement.
     #[arg(long, default_value_t = 200)]
     launch_rounds: usize,
@@ -109,13 +112,13 @@ struct Args {
     #[arg(long, value_delimiter = ',')]
     queries: Vec<u32>,
     /// Only the jobs of `etl`, `store`, `etl-growth` and `heavy`, and the functions of `kernels` whose names match this.
-    /// For `streams`, `kafka`, `state` or `small`. For `wide-cluster`, `sparse`, `rows` or `files`.
+    /// For `streams`, `kafka`, `state` or `small`. For `wide-cluster`, `sparse`, `rows`, `files`, `faults` or `notebooks`.
     #[arg(long, value_name = "REGEX")]
     jobs: Option<String>,
     /// Data to use instead of made data (DIR/TABLE/*.parquet).
     #[arg(long)]
     data: Option<PathBuf>,
-    /// A Python that has the full PySpark and finds Java, for `etl`, `store`, `heavy`, `functions`, `databases`, `streams`, `ml` and `graphs`.
+    /// A Python that has the full PySpark and finds Java, for `etl`, `store`, `heavy`, `functions`, `databases`, `streams`, `ml`, `graphs` and `wide-cluster`.
     #[arg(long)]
     spark: Option<PathBuf>,
     /// A Python that has `pysail` and a PySpark that it supports, for `etl`.
@@ -191,7 +194,7 @@ enum Part {
     Graphs,
     /// What a task costs besides its work.
     Tasks,
-    /// Sparse terabytes, real rows and many files on up to 32 separate hosts. Needs root.
+    /// Sparse terabytes, real rows, many files and faults on up to 32 separate hosts, and thirty notebooks at once. Needs root.
     WideCluster,
     /// A large CSV file beside DataFusion's own reader.
     Csv,

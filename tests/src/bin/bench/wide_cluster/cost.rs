@@ -69,8 +69,12 @@ impl fmt::Display for Cost {
 
 /// Of the daemons, and of the drivers and executors that have ended.
 fn cpu_seconds(cluster: &Cluster) -> f64 {
-    let daemons = cluster.workers.iter().chain(&cluster.masters).map(|daemon| daemon.pid());
-    daemons.map(|pid| procs::cpu_seconds(pid).unwrap_or(0.0) + children_millis(pid) / 1e3).sum()
+    cluster.workers.iter().chain(&cluster.masters).map(|daemon| family_seconds(daemon.pid())).sum()
+}
+
+/// The CPU time of a process and of its children that have ended.
+pub fn family_seconds(pid: i32) -> f64 {
+    procs::cpu_seconds(pid).unwrap_or(0.0) + children_millis(pid) / 1e3
 }
 
 fn open_descriptors(pid: i32) -> usize {

@@ -1,8 +1,11 @@
 //! What queries cost on separate hosts, as the cluster grows.
 
 mod cost;
+mod faults;
 mod files;
+mod notebooks;
 mod rows;
+mod spark;
 
 use crate::Args;
 use cost::Cost;
@@ -41,6 +44,12 @@ pub fn run(args: &Args) {
     }
     if is_wanted("files") {
         files::run(args);
+    }
+    if is_wanted("faults") {
+        faults::run(args);
+    }
+    if is_wanted("notebooks") {
+        notebooks::run();
     }
 }
 

@@ -1,9 +1,10 @@
 //! A join, a grouping and a sort of real rows cost about the same on a wide cluster as on a narrow one.
 
 use super::cost::Cost;
+use super::spark::{self, Standalone};
 use super::{Shape, WIDE};
 use crate::Args;
-use firesteel_tests::hosts::run_locally;
+use firesteel_tests::hosts::{Hosts, Usage, run_locally};
 use firesteel_tests::programs::target_dir;
 use std::path::{Path, PathBuf};
 
@@ -12,10 +13,14 @@ const SHAPES: [Shape; 3] = [Shape { hosts: 2, cores: 1 }, WIDE, Shape { hosts: 3
 /// At scale 1. They take 2.7 GB in memory, and 1.7 GiB as Parquet.
 const ROWS: f64 = 20e6;
 const FILES: u64 = 20;
+const JOBS: [&str; 3] = ["join", "grouping", "sort"];
+/// It costs what the processes' start does.
+const NOTHING: &str = "SELECT count(*) FROM range(10)";
 
-/// In Spark's SQL. Each ends with one row, which is the number of the table's rows.
-fn jobs(data: &Path, output: &Path) -> [(&'static str, String); 3] {
+/// Of the [`JOBS`], in Spark's SQL. Each ends with one row, which is the number of the table's rows.
+fn scripts(data: &Path, hosts: &Hosts) -> [String; 3] {
     let table = format!("parquet.`{}`", data.display());
+    let output = hosts.cluster.dir().join("sorted");
     let output = output.display();
     let join = format!(
         "SELECT count_if(concat(a.body, b.name) > '') AS n FROM {table} a JOIN {table} b ON a.id = b.partner"
@@ -27,28 +32,65 @@ fn jobs(data: &Path, output: &Path) -> [(&'static str, String); 3] {
         "INSERT OVERWRITE DIRECTORY '{output}' USING parquet SELECT * FROM {table} ORDER BY name;
          SELECT count(*) AS n FROM parquet.`{output}`"
     );
-    [("join", join), ("grouping", grouping), ("sort", sort)]
+    [join, grouping, sort]
 }
 
 pub fn run(args: &Args) {
     let rows = (ROWS * args.scale) as u64 / FILES * FILES;
     let data = data(rows);
-    println!("== wide-cluster: {rows} real rows; CPU time is without the processes' start");
+    let rounds = args.rounds;
+    println!(
+        "== wide-cluster: {rows} real rows, medians of {rounds} rounds; CPU time is without the processes' start"
+    );
 
-    let mut narrow_seconds = Vec::new();
-    for shape in SHAPES {
-        let hosts = shape.start();
-        let (start, _) = Cost::of(&hosts, shape, "spark", "SELECT count(*) FROM range(10)", args);
-        for (index, (name, script)) in jobs(&data, &hosts.cluster.dir().join("sorted")).iter().enumerate() {
-            let (mut cost, result) = Cost::of(&hosts, shape, "spark", script, args);
-            assert!(result.ends_with(&format!("n\n{rows}\n")), "{name}: {result}");
-
-            cost.cpu_seconds -= start.cpu_seconds;
-            if index == narrow_seconds.len() {
-                narrow_seconds.push(cost.cpu_seconds);
+    // For each shape and job, what each round has cost. The shapes take turns.
+    let mut costs = SHAPES.map(|_| JOBS.map(|_| Vec::new()));
+    for _ in 0..rounds {
+        for (shape, costs) in SHAPES.into_iter().zip(&mut costs) {
+            let hosts = shape.start();
+            let (start, _) = Cost::of(&hosts, shape, "spark", NOTHING, args);
+            for (script, costs) in scripts(&data, &hosts).iter().zip(costs) {
+                let (cost, result) = Cost::of(&hosts, shape, "spark", script, args);
+                assert!(result.ends_with(&format!("n\n{rows}\n")), "{script}: {result}");
+                costs.push(Cost { cpu_seconds: cost.cpu_seconds - start.cpu_seconds, ..cost });
             }
-            let ratio = cost.cpu_seconds / narrow_seconds[index];
-            println!("  {:>6} {name:<8} {ratio:.2} times: {cost}", shape.name());
+        }
+    }
+
+    costs
+        .iter_mut()
+        .flatten()
+        .for_each(|costs| costs.sort_by(|a, b| a.cpu_seconds.total_cmp(&b.cpu_seconds)));
+    for (shape, of_shape) in SHAPES.into_iter().zip(&costs) {
+        for ((name, own), narrow) in JOBS.into_iter().zip(of_shape).zip(&costs[0]) {
+            let Some(median) = own.get(rounds / 2) else { continue };
+            let ratio = median.cpu_seconds / narrow[rounds / 2].cpu_seconds;
+            let all = Vec::from_iter(own.iter().map(|cost| format!("{:.1}", cost.cpu_seconds))).join(", ");
+            println!("  {:>6} {name:<8} {ratio:.2} times: {median} (rounds: {all} s)", shape.name());
+        }
+    }
+    if let Some(python) = &args.spark {
+        on_spark(python, &data, rows);
+    }
+}
+
+/// One round.
+fn on_spark(python: &Path, data: &Path, rows: u64) {
+    for shape in SHAPES {
+        if shape.hosts > spark::HOSTS_MAX {
+            println!("  {:>6} Spark is left out: its JVMs would not fit into 24 GiB", shape.name());
+            continue;
+        }
+        let hosts = shape.start();
+        let spark = Standalone::start(python, &hosts, shape);
+        let (start, _) = spark.run(NOTHING);
+        for (name, script) in JOBS.into_iter().zip(scripts(data, &hosts)) {
+            let (cost, result) = spark.run(&script);
+            assert_eq!(result.trim(), rows.to_string(), "{name}");
+            let seconds = cost.cpu_seconds - start.cpu_seconds;
+            let Usage { connections, sent_bytes, .. } = cost.usage;
+            print!("  {:>6} {name:<8} on Spark: {seconds:.1} s of CPU time, ", shape.name());
+            println!("{connections} connections, {} MiB sent", sent_bytes >> 20);
         }
     }
 }

@@ -1,0 +1,196 @@
+//! What may happen to one of four hosts while a query runs. The tests and `bench wide-cluster` run the same list.
+
+use crate::cluster::{Run, Started};
+use crate::hold;
+use crate::hosts::Hosts;
+use crate::procs::wait_for;
+use crate::status::{items, named_application};
+use firesteel_common::exclusion::ExclusionReason::{self, CutOff, FailsTasks, PortClosed, Slow, Stuck};
+use std::fmt;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+/// Each has one executor of one core.
+pub const HOSTS: usize = 4;
+
+const ROWS: u64 = 6_000;
+const FILES: u64 = 8;
+const FILE_BYTES: u64 = 128 << 20;
+const SORTED_ROWS: u64 = 600_000;
+const SCRIPT: &str = "ailing.sql";
+const LIMIT: Duration = Duration::from_secs(90);
+
+/// When a fault comes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Moment {
+    BeforeExecutors,
+    /// Every host has a task of a grouping's first stage.
+    DuringScan,
+    /// Every host has a part of a cached table, which a grouping is about to read.
+    AfterCaching,
+    /// A sort has spilled, and has given its first rows.
+    AfterSpilling,
+}
+
+#[derive(Clone, Copy)]
+pub struct Fault {
+    pub name: &'static str,
+    mode: &'static str,
+    moment: Moment,
+    strike: fn(&Hosts, usize),
+    /// `None` if the masters notice the fault themselves, or it passes.
+    pub exclusion: Option<ExclusionReason>,
+}
+
+const fn fault(
+    name: &'static str,
+    mode: &'static str,
+    moment: Moment,
+    strike: fn(&Hosts, usize),
+    exclusion: Option<ExclusionReason>,
+) -> Fault {
+    Fault { name, mode, moment, strike, exclusion }
+}
+
+/// What the times of the others are compared with.
+pub const NO_FAULT: Fault = fault("nothing", "auto", Moment::DuringScan, |_, _| {}, None);
+
+pub const FAULTS: [Fault; 20] = {
+    use Moment::{AfterCaching, AfterSpilling, BeforeExecutors, DuringScan};
+    [
+        fault("closed port", "staged", DuringScan, Hosts::close_worker_port, Some(PortClosed)),
+        fault("cut from peers", "auto", DuringScan, Hosts::cut_from_other_workers, Some(CutOff)),
+        fault("starved", "auto", DuringScan, Hosts::starve, Some(Slow)),
+        fault("hung mount", "auto", BeforeExecutors, Hosts::hang_table, Some(Stuck)),
+        fault("missing mount", "auto", BeforeExecutors, Hosts::hide_table, Some(FailsTasks)),
+        fault("damaged spill", "auto", AfterSpilling, |hosts, _| hosts.damage_spills(), None),
+        fault("vanished", "auto", DuringScan, Hosts::vanish, None),
+        fault("frozen", "auto", DuringScan, Hosts::freeze, None),
+        fault("unplugged", "staged", DuringScan, |hosts, host| hosts.cluster.lab().isolate(host), None),
+        fault("switch down for 20 s", "auto", DuringScan, |hosts, _| hosts.lose_switch(), None),
+        fault("terminated", "auto", DuringScan, Hosts::terminate_worker, None),
+        fault("full shuffle disk", "staged", BeforeExecutors, Hosts::fill_shuffle_disk, None),
+        fault("closed port, cached rows", "auto", AfterCaching, Hosts::close_worker_port, None),
+        fault("cut from peers, cached rows", "auto", AfterCaching, Hosts::cut_from_other_workers, None),
+        fault("damaged outputs, cached rows", "auto", AfterCaching, Hosts::damage_map_outputs, None),
+        fault("hung mount, staged", "staged", BeforeExecutors, Hosts::hang_table, Some(Stuck)),
+        fault(
+            "cut from peers, pipelined",
+            "pipelined",
+            DuringScan,
+            Hosts::cut_from_other_workers,
+            Some(CutOff),
+        ),
+        fault("closed port, cached rows, staged", "staged", AfterCaching, Hosts::close_worker_port, None),
+        fault("starved, pipelined", "pipelined", DuringScan, Hosts::starve, Some(Slow)),
+        fault("cut from peers, staged", "staged", DuringScan, Hosts::cut_from_other_workers, Some(CutOff)),
+    ]
+};
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+pub struct Trial {
+    pub run: Run,
+    /// From the moment at which all executors ran.
+    pub time: Duration,
+    expected: String,
+    /// How notices name the ailing host.
+    host: String,
+}
+
+impl Trial {
+    /// The notices about hosts that the application has left out.
+    pub fn exclusions(&self) -> Vec<&str> {
+        self.run.stderr.lines().filter(|line| line.contains("gets no tasks for 5 minutes")).collect()
+    }
+
+    /// The rows are right, and no healthy host has been blamed.
+    pub fn is_right(&self) -> bool {
+        self.run.code == 0
+            && self.run.stdout.ends_with(&self.expected)
+            && self.exclusions().iter().all(|line| line.contains(&self.host))
+    }
+}
+
+impl Fault {
+    /// The statements that stand still at `signals`, and how their output ends.
+    fn query(&self, signals: &Path) -> (String, String) {
+        let signals = signals.display();
+        let grouping = |rows: &str| {
+            format!(
+                "SELECT count(*) AS groups, sum(n) AS n FROM (SELECT v, count(*) AS n FROM {rows} GROUP BY v);"
+            )
+        };
+        let groups = format!("groups,n\n{ROWS},{}\n", ROWS * FILES);
+        match self.moment {
+            Moment::BeforeExecutors | Moment::DuringScan => {
+                (grouping(&format!("t WHERE test_hold(k, 1, '{signals}') >= 0")), groups)
+            }
+            Moment::AfterCaching => {
+                let pause = format!("SELECT test_hold(k, 1, '{signals}') AS k FROM (VALUES (1)) AS one(k);");
+                (format!("CACHE TABLE c AS SELECT * FROM t; {pause} {}", grouping("c")), groups)
+            }
+            Moment::AfterSpilling => {
+                let query = format!(
+                    "SELECT count(*) AS n FROM
+                       (SELECT value, row_number() OVER (ORDER BY value % 1000, value) AS r FROM range({SORTED_ROWS}))
+                     WHERE test_hold(CAST(r AS BIGINT), 1, '{signals}') = value % 1000 * {} + value / 1000 + 1;",
+                    SORTED_ROWS / 1000
+                );
+                (query, format!("n\n{SORTED_ROWS}\n"))
+            }
+        }
+    }
+
+    /// Runs a script with these further flags, while the fault strikes the host `ailing`.
+    pub fn strike_query(&self, hosts: &Hosts, ailing: usize, flags: &[&str]) -> Trial {
+        let cluster = &hosts.cluster;
+        let signals = hold::signals(cluster, "signals");
+        let start = hold::signals(cluster, "start");
+        let table = hosts.sparse_table(ROWS, FILES, FILE_BYTES);
+        let pause =
+            format!("SELECT test_hold(k, 1, '{}') AS k FROM (VALUES (1)) AS one(k);", start.display());
+        let (query, expected) = self.query(&signals);
+
+        let mut submit = cluster.submit(["-o", "csv", "--conf=firesteel.test.functions=true"]);
+        submit.arg(format!("--num-executors={HOSTS}"));
+        submit.arg(format!("--conf=firesteel.execution.mode={}", self.mode));
+        if self.moment == Moment::AfterSpilling {
+            submit.args(["--executor-memory=256m", "--conf=firesteel.executor.memoryFraction=0.03"]);
+        }
+        if self.moment == Moment::BeforeExecutors {
+            (self.strike)(hosts, ailing);
+        }
+        let script = cluster.script(SCRIPT, &format!("{table}{pause}\n{query}"));
+        let submitted = Started::of(submit.args(flags).arg(script));
+
+        // A query does not wait long for executors that start late, and would never meet the ailing host.
+        wait_for("all executors", LIMIT, || {
+            let status = named_application(cluster, SCRIPT);
+            let running = items(&status, "executors").filter(|executor| executor["state"] == "RUNNING");
+            if running.count() == HOSTS { Ok(()) } else { Err(status.to_string()) }
+        });
+        let began = Instant::now();
+        hold::go(&start);
+        if self.moment != Moment::BeforeExecutors {
+            hold::wait(cluster, &signals, if self.moment == Moment::DuringScan { HOSTS } else { 1 });
+            (self.strike)(hosts, ailing);
+        }
+        if self.exclusion == Some(Slow) {
+            // Or it might be done with its few rows before it is found.
+            wait_for("an exclusion", LIMIT, || {
+                let metrics = cluster.get(&cluster.ui(), "/metrics")?;
+                metrics.contains("firesteel_worker_exclusions{").then_some(()).ok_or(String::new())
+            });
+        }
+        hold::go(&signals);
+
+        let run = submitted.finish();
+        let host = format!("host {} ", cluster.lab().address(ailing));
+        Trial { run, time: began.elapsed(), expected, host }
+    }
+}
