@@ -1,7 +1,8 @@
 use datafusion::config::ConfigOptions;
 use firesteel_common::settings::{datafusion_options, store_options};
+use firesteel_engine::driver::fair_pools::parse_pools;
 use firesteel_engine::settings::{Compression, InvalidSetting, MIN_TARGET_PARTITIONS, Settings, check_set};
-use firesteel_engine_core::JobOrder;
+use firesteel_engine_core::{JobOrder, PoolRules};
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -129,4 +130,19 @@ fn what_cannot_be_set_is_said_with_a_way_out() {
         let error = check_set(key, value).unwrap_err().to_string();
         assert!(error.contains(words), "{key}: {error}");
     }
+}
+
+#[test]
+fn pools_are_read_from_sparks_allocation_file() {
+    let xml = r#"<?xml version="1.0"?>
+        <!-- The weight of the second is no number. -->
+        <allocations>
+          <pool name="production"><schedulingMode>fair</schedulingMode><weight> 4 </weight><minShare>2</minShare></pool>
+          <pool name="test"><weight>heavy</weight><maxShare>3</maxShare></pool>
+        </allocations>"#;
+    let production = PoolRules { weight: 4, min_share: 2, order: JobOrder::Fair };
+    let expected = [("production".to_owned(), production), ("test".to_owned(), PoolRules::default())];
+    assert_eq!(parse_pools(xml).unwrap(), expected.into());
+    assert!(parse_pools("<allocations/>").unwrap().is_empty());
+    assert!(parse_pools("<allocations><pool>").is_err());
 }

@@ -43,7 +43,7 @@ pub use action::{Action, CancelReason, Hints};
 pub use error::{JobError, JobErrorKind};
 pub use event::{Event, Failure, Output, Place};
 pub use ids::{AttemptId, ExecutorId, JobId, StageId, TaskId, WorkerKey};
-pub use policy::{Exclusion, JobOrder, Policy, Speculation};
+pub use policy::{Exclusion, JobOrder, Policy, PoolRules, Speculation};
 pub use progress::{
     AttemptProgress, AttemptState, Cause, Counters, JobProgress, JobState, StageProgress, StageState,
     TaskProgress,

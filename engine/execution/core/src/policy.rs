@@ -1,5 +1,6 @@
 //! How patient, how careful, how fair. Limits that nothing loops past.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 #[derive(Debug, Clone, PartialEq)]
@@ -20,6 +21,8 @@ pub struct Policy {
     pub exclusion: Option<Exclusion>,
     pub speculation: Option<Speculation>,
     pub order: JobOrder,
+    /// Of the pools that do not have the default rules.
+    pub pools: BTreeMap<String, PoolRules>,
 }
 
 impl Default for Policy {
@@ -34,6 +37,7 @@ impl Default for Policy {
             exclusion: Some(Exclusion::default()),
             speculation: Some(Speculation::default()),
             order: JobOrder::Fifo,
+            pools: BTreeMap::new(),
         }
     }
 }
@@ -77,6 +81,22 @@ impl Default for Speculation {
 pub enum JobOrder {
     /// Slots go to the job that was submitted first.
     Fifo,
-    /// Slots go to the pool that has the fewest running attempts; within a pool to the first job.
+    /// Slots go to whoever has the fewest running attempts.
     Fair,
+}
+
+/// A pool of Spark's `fairscheduler.xml`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PoolRules {
+    pub weight: u32,
+    /// Up to so many running attempts it comes before the pools that have theirs.
+    pub min_share: u32,
+    /// Of its own jobs.
+    pub order: JobOrder,
+}
+
+impl Default for PoolRules {
+    fn default() -> Self {
+        Self { weight: 1, min_share: 0, order: JobOrder::Fifo }
+    }
 }

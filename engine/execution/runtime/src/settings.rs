@@ -61,6 +61,8 @@ pub struct Settings {
     pub scheduler_order: JobOrder,
     /// The pool of statements that name none.
     pub scheduler_pool: String,
+    /// [`ALLOCATION_FILE`]
+    pub allocation_file: Option<String>,
     /// How long a driver that had executors waits for new ones once all are gone, in seconds.
     pub executor_wait_secs: u64,
     pub compression: Compression,
@@ -102,6 +104,9 @@ pub fn described() -> impl Iterator<Item = (&'static str, String)> {
         (*name, format!("{meaning}: {values} (default {default})"))
     })
 }
+
+/// Names Spark's `fairscheduler.xml`.
+pub const ALLOCATION_FILE: &str = "spark.scheduler.allocation.file";
 
 impl Default for Settings {
     fn default() -> Self {
@@ -156,6 +161,7 @@ impl Settings {
                 SchedulerMode::Fair => JobOrder::Fair,
             },
             scheduler_pool: table::SCHEDULER_POOL.read(conf)?,
+            allocation_file: conf.get(ALLOCATION_FILE).cloned(),
             executor_wait_secs: table::WAIT_SECONDS.read(conf)?,
             compression: table::SHUFFLE_COMPRESSION.read(conf)?,
             memory_fraction: table::MEMORY_FRACTION.read(conf)?,

@@ -71,7 +71,7 @@ pub(crate) struct At {
 
 impl Job {
     pub fn new(cx: &mut Context, id: JobId, sequence: u64, pool_name: String, graph: Graph) -> Self {
-        let pool = cx.pools.join(&pool_name, cx.policy.order);
+        let pool = cx.pools.join(&pool_name, id, &cx.policy);
         let Graph(nodes) = graph;
         let numbers = nodes.iter().enumerate().map(|(n, node)| (node.id, n)).collect();
         let results_open = nodes.iter().filter(|node| node.result).count() as u32;

@@ -5,8 +5,8 @@ mod jobs;
 mod model;
 
 use firesteel_engine_core::{
-    Action, AttemptId, Event, ExecutorId, JobErrorKind, JobId, JobOrder, Output, Place, Policy, Scheduler,
-    Speculation, TaskId, WorkerKey, invariants,
+    Action, AttemptId, Event, ExecutorId, JobErrorKind, JobId, JobOrder, Output, Place, Policy, PoolRules,
+    Scheduler, Speculation, TaskId, WorkerKey, invariants,
 };
 use model::{JobModel, Run};
 use rand::rngs::StdRng;
@@ -411,5 +411,6 @@ fn policy(dice: &mut StdRng) -> Policy {
             ..rules
         }),
         order: if dice.random_bool(0.5) { JobOrder::Fair } else { JobOrder::Fifo },
+        pools: [("a".to_owned(), PoolRules { weight: 2, min_share: 1, order: JobOrder::Fair })].into(),
     }
 }

@@ -1,8 +1,8 @@
 //! The words of a story.
 
 use firesteel_engine_core::{
-    AttemptId, Exclusion, ExecutorId, Input, InputKind, JobId, JobOrder, JobSpec, Policy, Speculation,
-    StageId, StageSpec, TaskId,
+    AttemptId, Exclusion, ExecutorId, Input, InputKind, JobId, JobOrder, JobSpec, Policy, PoolRules,
+    Speculation, StageId, StageSpec, TaskId,
 };
 use std::time::Duration;
 
@@ -90,10 +90,21 @@ pub fn policy(settings: &[&str]) -> Policy {
                 policy.speculation = Some(Speculation { running_min: ms(), ..Speculation::default() });
             }
             "order" if value == "fair" => policy.order = JobOrder::Fair,
+            "pool" => policy.pools.extend([pool(value)]),
             _ => panic!("no such setting: {setting}"),
         }
     }
     policy
+}
+
+/// `NAME/WEIGHT/MINIMUM/ORDER`
+fn pool(text: &str) -> (String, PoolRules) {
+    let [name, weight, min_share, order] = text.split('/').collect::<Vec<_>>()[..] else { panic!("{text}") };
+    let order = if order == "fair" { JobOrder::Fair } else { JobOrder::Fifo };
+    (
+        name.to_owned(),
+        PoolRules { weight: weight.parse().unwrap(), min_share: min_share.parse().unwrap(), order },
+    )
 }
 
 /// `STAGE/APPLICATION/WORKER`

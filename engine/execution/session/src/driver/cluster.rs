@@ -1,5 +1,6 @@
 //! Queries on the application's executors: which mode a query runs in, its plan, and its runs.
 
+use crate::driver::fair_pools::pools_of;
 use crate::driver::fleet::Fleet;
 use crate::driver::jobs::{Command, Jobs, KeptOutput, Purpose};
 use crate::driver::kept::KeptOutputs;
@@ -77,6 +78,7 @@ impl ClusterBackend {
             task_attempts_max: settings.task_attempts_max,
             speculation: settings.speculation.then(Speculation::default),
             order: settings.scheduler_order,
+            pools: pools_of(settings).map_err(|notice| board.notice(notice)).unwrap_or_default(),
             ..Policy::default()
         };
         let reach = Reach::new(channels.clone(), board.clone(), view.clone(), patience);

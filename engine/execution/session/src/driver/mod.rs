@@ -5,6 +5,7 @@ mod attached;
 pub mod cluster;
 mod commit;
 pub mod console;
+pub mod fair_pools;
 pub mod filters;
 pub mod fleet;
 pub mod held_rows;
