@@ -2,6 +2,7 @@
 //! driver may not see them. In an object store it is the driver.
 
 use crate::driver::fleet::{Executor, LOOK_AGAIN};
+use crate::driver::metering::lag::FILE_WAIT_MAX;
 use crate::driver::reach::Reach;
 use crate::error::RunError;
 use datafusion::common::runtime::SpawnedTask;
@@ -14,13 +15,14 @@ use firesteel_runtime::transport::ApplicationChannels;
 use firesteel_sources::codec::to_json;
 use firesteel_sources::directory::{self, Directory};
 use futures::future::join_all;
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tonic::{Code, Status};
 
 /// Why a directory could not be written.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error)]
 pub enum WriteError {
     #[error(
         "{target} is not the same directory for all executors: what {writer} writes there, {reader} does not see\nhint: write to a \
@@ -48,8 +50,8 @@ const COMMIT_TRIES: u32 = 10;
 const RENEWAL: Duration = Duration::from_secs(3600);
 /// An executor that does not answer must not delay the error that says so.
 const ABORT_UPLOADS_TIMEOUT: Duration = Duration::from_secs(2);
-/// A host that takes longer for a marker file has a hung mount.
-const MARKER_TIMEOUT: Duration = Duration::from_secs(30);
+/// How often an executor that is taking a step is asked whether it waits for a file system.
+const STUCK_POLL: Duration = Duration::from_secs(1);
 const DROP_POLL: Duration = Duration::from_millis(10);
 
 /// A write whose own files have not been deleted yet.
@@ -237,25 +239,67 @@ struct ExecutorSteps {
 
 impl ExecutorSteps {
     /// Fails at once where a statement would fail after all its work, or leave a part of its rows on each machine. `false` when an
-    /// executor does not answer.
+    /// executor does not answer, or a host has been excluded.
     async fn prepare(&self, executors: &[Executor], directory: &Directory) -> Result<bool, WriteError> {
-        let [first, others @ ..] = executors else { return Ok(false) };
-        if self.ask(first, directory, Step::Prepare).await?.is_none() {
-            return Ok(false);
+        let Some(first) = executors.first() else { return Ok(false) };
+        let Some(failures) = self.prepare_by(first, executors, directory).await else { return Ok(false) };
+        if failures.is_empty() {
+            return Ok(true);
         }
+
+        let mut has_excluded = self.exclude_few(&failures, executors);
+        // The first may be the one that is at fault.
+        if !has_excluded && let Some(second) = executors.iter().find(|other| other.host != first.host) {
+            let _ = self.ask(first, directory, Step::Abandon).await;
+            let others = self.prepare_by(second, executors, directory).await;
+            has_excluded = others.is_some_and(|failures| self.exclude_few(&failures, executors));
+        }
+        match failures.into_iter().next() {
+            Some((_, error)) if !has_excluded => Err(error),
+            _ => Ok(false),
+        }
+    }
+
+    /// Returns the executors that cannot write into what `first` has prepared: all, if that one cannot. `None` when one does not answer.
+    async fn prepare_by<'a>(
+        &self,
+        first: &Executor,
+        executors: &'a [Executor],
+        directory: &Directory,
+    ) -> Option<Vec<(&'a Executor, WriteError)>> {
+        if let Err(error) = self.ask(first, directory, Step::Prepare).await.transpose()? {
+            return Some(executors.iter().map(|executor| (executor, error.clone())).collect());
+        }
+
         // Renewing shows that an executor sees the directory, and may write there.
+        let others = Vec::from_iter(executors.iter().filter(|other| other.number != first.number));
         let answers = join_all(others.iter().map(|other| self.ask(other, directory, Step::Renew))).await;
-        for (other, answer) in others.iter().zip(answers) {
-            match answer? {
-                Some(true) => {}
-                Some(false) => {
-                    let (writer, reader) = (described(first), described(other));
-                    return Err(WriteError::NotShared { target: directory.shown(), writer, reader });
+        let mut failures = Vec::new();
+        for (other, answer) in others.into_iter().zip(answers) {
+            let target = directory.shown();
+            match answer.transpose()? {
+                Ok(true) => {}
+                Ok(false) => {
+                    let error =
+                        WriteError::NotShared { target, writer: described(first), reader: described(other) };
+                    failures.push((other, error));
                 }
-                None => return Ok(false),
+                Err(error) => failures.push((other, error)),
             }
         }
-        Ok(true)
+        Some(failures)
+    }
+
+    /// If most hosts share the directory, the others lack a mount. Otherwise the statement is at fault.
+    fn exclude_few(&self, failures: &[(&Executor, WriteError)], executors: &[Executor]) -> bool {
+        let all = BTreeSet::from_iter(executors.iter().map(|executor| &executor.host));
+        let failing = BTreeSet::from_iter(failures.iter().map(|(executor, _)| &executor.host));
+        let mut has_excluded = false;
+        for (executor, error) in failures.iter().filter(|_| 2 * failing.len() < all.len()) {
+            tracing::warn!("{} cannot take part in a write: {error}", described(executor));
+            has_excluded |= self.reach.exclude(&executor.worker, ExclusionReason::FailsTasks);
+        }
+        has_excluded
     }
 
     async fn commit(&self, directory: &Directory, attempts: Option<&[String]>) -> Result<(), RunError> {
@@ -303,12 +347,16 @@ impl ExecutorSteps {
         let _ = tokio::time::timeout(ABORT_UPLOADS_TIMEOUT, join_all(aborts)).await;
     }
 
-    /// For a step that touches one small file. It never returns where the application cannot do without that host.
-    async fn exclude_when_stuck(&self, executor: &Executor) {
+    /// Ends when the executor's host is excluded for a hung mount; never, where the application cannot do without that host. A commit
+    /// of many files may take long, so only the time of a single call counts.
+    async fn exclude_when_stuck(&self, executor: &Executor, mut tasks: TasksClient<BoxCloneSyncChannel>) {
         loop {
-            tokio::time::sleep(MARKER_TIMEOUT).await;
-            let is_excluded = self.reach.fleet().excludes(&executor.worker);
-            if is_excluded || self.reach.exclude(&executor.worker, ExclusionReason::Stuck) {
+            tokio::time::sleep(STUCK_POLL).await;
+            let request = v1::MeasureRequest { query: format!("{:032x}", 0), ..Default::default() };
+            let waited = tasks.measure(request).await.map_or(0, |answer| answer.into_inner().file_wait_ms);
+            let is_stuck = Duration::from_millis(waited) >= FILE_WAIT_MAX;
+            let is_excluded = || self.reach.fleet().excludes(&executor.worker);
+            if is_stuck && (is_excluded() || self.reach.exclude(&executor.worker, ExclusionReason::Stuck)) {
                 return;
             }
         }
@@ -325,23 +373,27 @@ impl ExecutorSteps {
         let directories = vec![v1::WriteDirectory { json }];
         let Ok(channel) = self.channels.channel(&executor.address).await else { return Ok(None) };
         let mut tasks = TasksClient::<BoxCloneSyncChannel>::new(channel);
-        let unseen = match step {
-            Step::Prepare | Step::Renew => {
-                let request =
-                    v1::PrepareWriteRequest { directories, is_first: matches!(step, Step::Prepare) };
-                tokio::select! {
-                    answer = tasks.prepare_write(request) => answer.map(|answer| answer.into_inner().unseen),
-                    () = self.exclude_when_stuck(executor) => return Ok(None),
+        let stuck = self.exclude_when_stuck(executor, tasks.clone());
+        let call = async {
+            match step {
+                Step::Prepare | Step::Renew => {
+                    let request =
+                        v1::PrepareWriteRequest { directories, is_first: matches!(step, Step::Prepare) };
+                    tasks.prepare_write(request).await.map(|answer| answer.into_inner().unseen)
+                }
+                Step::Commit(_) | Step::Abandon => {
+                    let mut request = v1::FinishWriteRequest { directories, ..Default::default() };
+                    if let Step::Commit(attempts) = step {
+                        (request.moves, request.by_attempt) = (true, attempts.is_some());
+                        request.attempts = attempts.unwrap_or_default().to_vec();
+                    }
+                    tasks.finish_write(request).await.map(|answer| answer.into_inner().unseen)
                 }
             }
-            Step::Commit(_) | Step::Abandon => {
-                let mut request = v1::FinishWriteRequest { directories, ..Default::default() };
-                if let Step::Commit(attempts) = step {
-                    (request.moves, request.by_attempt) = (true, attempts.is_some());
-                    request.attempts = attempts.unwrap_or_default().to_vec();
-                }
-                tasks.finish_write(request).await.map(|answer| answer.into_inner().unseen)
-            }
+        };
+        let unseen = tokio::select! {
+            unseen = call => unseen,
+            () = stuck => return Ok(None),
         };
         match unseen {
             Ok(unseen) => Ok(Some(unseen.is_empty())),

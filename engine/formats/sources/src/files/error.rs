@@ -27,6 +27,12 @@ impl FileError {
         Self { line, source: SourceError::new("KD001", message) }
     }
 
+    /// For the exception: another host may read the file otherwise.
+    pub(super) fn retryable(mut self) -> Self {
+        self.source.is_retryable = true;
+        self
+    }
+
     /// The first among the causes of an error.
     pub fn find(error: &DataFusionError) -> Option<&Self> {
         causes(error).find_map(|cause| cause.downcast_ref())

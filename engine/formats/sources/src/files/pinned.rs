@@ -125,7 +125,10 @@ fn changed(address: &str) -> Error {
         "{CHANGED}\nhint: run the statement again, or make the DataFrame again; read a copy of a file that is still being written; \
          copies on several machines need the same time (cp -p, rsync -t)"
     );
-    Error::Generic { store: "file", source: Box::new(FileError::new(address, None, what)) }
+    let error = FileError::new(address, None, what);
+    // The mount of this host may be the only one that is stale.
+    let is_on_disk = address.starts_with('/');
+    Error::Generic { store: "file", source: Box::new(if is_on_disk { error.retryable() } else { error }) }
 }
 
 /// A local file, which may be written in place while it is open.
