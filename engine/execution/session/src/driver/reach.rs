@@ -29,6 +29,15 @@ struct Shared {
 /// While it lives, these executors are not given back.
 pub struct Pin(Reach, Vec<u32>);
 
+impl Pin {
+    /// Lets all but one go.
+    pub fn keep_first(mut self) -> Self {
+        let others = self.1.split_off(self.1.len().min(1));
+        self.0.fleet().unpin(&others);
+        self
+    }
+}
+
 impl Drop for Pin {
     fn drop(&mut self) {
         self.0.fleet().unpin(&self.1);

@@ -11,6 +11,7 @@ use crate::driver::mode::{self, Choice};
 use crate::driver::pipelined::{Routes, TrackedChannels};
 use crate::driver::planning::Planned;
 use crate::driver::prepare::{Prepared, Room, prepare, state_on};
+use crate::driver::reach::Pin;
 use crate::error::RunError;
 use crate::session::rows::{Output, Outputs};
 use arrow::array::RecordBatch;
@@ -135,12 +136,13 @@ impl Query<'_> {
             let state = state_on(self.session, &executors)?;
             let planned = self.planned(known.take(), &state).await?;
             let mut run = prepare(state, &planned, choice.clone(), Room::on(&executors), purpose).await?;
-            // A local directory may be on the disk of these executors alone.
-            let _pin = Some(pin).filter(|_| run.directory().is_some_and(Directory::is_local));
+            // A local directory may be on the disk of these executors alone, and one of them has to commit it.
+            let pin = Some(pin).filter(|_| run.directory().is_some_and(Directory::is_local));
             let Some(write) = RunCommit::begin(cluster, &run, &executors).await? else {
                 restarts = self.restart(restarts, NO_ANSWER.to_owned())?;
                 continue;
             };
+            let _pin = pin.map(Pin::keep_first);
             cluster.board.stages_planned(self.job, &run.shown(), &run.stages, restarts);
             let stages = cluster.use_stages(&mut run, self.job, purpose);
             let _ends_with_us = stages.guard();
