@@ -24,6 +24,8 @@ const LIMIT: Duration = Duration::from_secs(90);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Moment {
     BeforeExecutors,
+    /// The same, and the rows are first copied into the directory `output`.
+    BeforeWrite,
     /// Every host has a task of a grouping's first stage.
     DuringScan,
     /// Every host has a part of a cached table, which a grouping is about to read.
@@ -55,8 +57,8 @@ const fn fault(
 /// What the times of the others are compared with.
 pub const NO_FAULT: Fault = fault("nothing", "auto", Moment::DuringScan, |_, _| {}, None);
 
-pub const FAULTS: [Fault; 20] = {
-    use Moment::{AfterCaching, AfterSpilling, BeforeExecutors, DuringScan};
+pub const FAULTS: [Fault; 24] = {
+    use Moment::{AfterCaching, AfterSpilling, BeforeExecutors, BeforeWrite, DuringScan};
     [
         fault("closed port", "staged", DuringScan, Hosts::close_worker_port, Some(PortClosed)),
         fault("cut from peers", "auto", DuringScan, Hosts::cut_from_other_workers, Some(CutOff)),
@@ -73,6 +75,16 @@ pub const FAULTS: [Fault; 20] = {
         fault("closed port, cached rows", "auto", AfterCaching, Hosts::close_worker_port, None),
         fault("cut from peers, cached rows", "auto", AfterCaching, Hosts::cut_from_other_workers, None),
         fault("damaged outputs, cached rows", "auto", AfterCaching, Hosts::damage_map_outputs, None),
+        fault(
+            "executors' ports closed",
+            "pipelined",
+            DuringScan,
+            Hosts::close_executors_to_peers,
+            Some(CutOff),
+        ),
+        fault("narrow link", "auto", DuringScan, Hosts::narrow_link, Some(Slow)),
+        fault("stale mount", "auto", BeforeExecutors, Hosts::make_table_stale, Some(FailsTasks)),
+        fault("output not mounted", "auto", BeforeWrite, Hosts::hide_output, Some(FailsTasks)),
         fault("hung mount, staged", "staged", BeforeExecutors, Hosts::hang_table, Some(Stuck)),
         fault(
             "cut from peers, pipelined",
@@ -118,7 +130,7 @@ impl Trial {
 
 impl Fault {
     /// The statements that stand still at `signals`, and how their output ends.
-    fn query(&self, signals: &Path) -> (String, String) {
+    fn query(&self, signals: &Path, output: &Path) -> (String, String) {
         let signals = signals.display();
         let grouping = |rows: &str| {
             format!(
@@ -129,6 +141,10 @@ impl Fault {
         match self.moment {
             Moment::BeforeExecutors | Moment::DuringScan => {
                 (grouping(&format!("t WHERE test_hold(k, 1, '{signals}') >= 0")), groups)
+            }
+            Moment::BeforeWrite => {
+                let copy = format!("'{}/rows/'", output.display());
+                (format!("COPY t TO {copy} STORED AS PARQUET; {}", grouping(&copy)), groups)
             }
             Moment::AfterCaching => {
                 let pause = format!("SELECT test_hold(k, 1, '{signals}') AS k FROM (VALUES (1)) AS one(k);");
@@ -154,7 +170,7 @@ impl Fault {
         let table = hosts.sparse_table(ROWS, FILES, FILE_BYTES);
         let pause =
             format!("SELECT test_hold(k, 1, '{}') AS k FROM (VALUES (1)) AS one(k);", start.display());
-        let (query, expected) = self.query(&signals);
+        let (query, expected) = self.query(&signals, &cluster.dir().join("output"));
 
         let mut submit = cluster.submit(["-o", "csv", "--conf=firesteel.test.functions=true"]);
         submit.arg(format!("--num-executors={HOSTS}"));
@@ -162,7 +178,8 @@ impl Fault {
         if self.moment == Moment::AfterSpilling {
             submit.args(["--executor-memory=256m", "--conf=firesteel.executor.memoryFraction=0.03"]);
         }
-        if self.moment == Moment::BeforeExecutors {
+        let is_early = matches!(self.moment, Moment::BeforeExecutors | Moment::BeforeWrite);
+        if is_early {
             (self.strike)(hosts, ailing);
         }
         let script = cluster.script(SCRIPT, &format!("{table}{pause}\n{query}"));
@@ -176,7 +193,7 @@ impl Fault {
         });
         let began = Instant::now();
         hold::go(&start);
-        if self.moment != Moment::BeforeExecutors {
+        if !is_early {
             hold::wait(cluster, &signals, if self.moment == Moment::DuringScan { HOSTS } else { 1 });
             (self.strike)(hosts, ailing);
         }

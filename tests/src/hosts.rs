@@ -179,6 +179,31 @@ impl Hosts {
         self.mount_over_table(host, pipe);
     }
 
+    /// Executors that start there from now on find other files under the names of those of the table `t`.
+    pub fn make_table_stale(&self, host: usize) {
+        self.mount_over_table(host, |path| std::fs::write(path, "an older version").expect("a file"));
+    }
+
+    /// For executors that start there from now on, the directory `output` is one of their own.
+    pub fn hide_output(&self, host: usize) {
+        let [output, own] = ["output", "instead-of-output"].map(|name| self.cluster.dir().join(name));
+        for directory in [&output, &own] {
+            std::fs::create_dir(directory).expect("a new directory");
+        }
+        self.mount(host, &["--bind".as_ref(), &own, &output]);
+    }
+
+    /// Of its ports, other workers' hosts reach only that of the worker.
+    pub fn close_executors_to_peers(&self, host: usize) {
+        let port = self.cluster.workers[host].ready["port"].as_u64().expect("a port");
+        self.cluster.lab().open_only_to_nodes(host, port);
+    }
+
+    /// Small messages still pass at once.
+    pub fn narrow_link(&self, host: usize) {
+        self.cluster.lab().limit_rate(host, "500kbit");
+    }
+
     /// `make` gets the path of each file's stand-in.
     fn mount_over_table(&self, host: usize, make: impl Fn(&Path)) {
         let table = self.cluster.dir().join("t");

@@ -113,6 +113,27 @@ impl Lab {
         ip(&format!("-n {} rule add sport {port} blackhole", self.node(node))).expect("close");
     }
 
+    /// Of the node's ports, only this one answers the other nodes. It still dials them.
+    pub fn open_only_to_nodes(&self, node: usize, port: u64) {
+        let name = self.node(node);
+        let listening =
+            Command::new("ip").args(["netns", "exec", &name, "ss", "-Hltn"]).output().expect("ss runs");
+        for line in String::from_utf8_lossy(&listening.stdout).lines() {
+            let own = line.split_whitespace().nth(3).and_then(|address| address.rsplit(':').next());
+            let Some(own) = own.filter(|own| *own != port.to_string()) else { continue };
+            for other in (0..self.nodes).filter(|other| *other != node) {
+                ip(&format!("-n {name} rule add to {} sport {own} blackhole", self.address(other)))
+                    .expect("close");
+            }
+        }
+    }
+
+    /// Of what the node sends, with a short queue. `rate` is in the words of `tc`.
+    pub fn limit_rate(&self, node: usize, rate: &str) {
+        let limit = format!("tc qdisc add dev eth0 root tbf rate {rate} burst 8kb latency 20ms");
+        ip(&format!("netns exec {} {limit}", self.node(node))).expect("limit");
+    }
+
     /// Both directions.
     pub fn separate(&self, a: usize, b: usize) {
         self.cut(a, b);

@@ -1,7 +1,7 @@
 //! What has become of map outputs that could not be read, and whose fault that is.
 
 use firesteel_engine::driver::jobs::{ABSENCE_MAX, Answers, Cut, HealthTracker, Trials, Verdict, judge};
-use firesteel_engine::driver::metering::lag::{Lags, stuck_worker};
+use firesteel_engine::driver::metering::lag::{Lags, SlowDisks, stuck_worker};
 use std::time::{Duration, Instant};
 
 #[test]
@@ -107,4 +107,24 @@ fn a_host_is_stuck_if_it_waits_for_a_file_system_and_most_others_do_not() {
     assert_eq!(stuck([0, 25, 0, 2]).as_deref(), Some("b"));
     assert_eq!(stuck([0, 19, 0, 0]), None);
     assert_eq!(stuck([18, 25, 16, 0]), None, "the file server is away");
+}
+
+#[test]
+fn a_host_is_slow_if_its_calls_to_a_file_system_take_seconds_again_and_again() {
+    let slow = |seconds: fn(u64) -> [u64; 3]| {
+        let mut disks = SlowDisks::default();
+        (1..200).find_map(|round| {
+            let waits =
+                Vec::from_iter(["a", "b", "c"].into_iter().zip(seconds(round).map(Duration::from_secs)));
+            Some((round, disks.note(&waits, Duration::from_secs(1))?))
+        })
+    };
+    assert_eq!(slow(|round| [0, round % 2 * 2, 0]), Some((29, "b".to_owned())));
+    assert_eq!(slow(|_| [2, 4, 0]), None, "the file server is slow");
+    assert_eq!(
+        slow(|round| [0, 1, 2].map(|host| u64::from(round % 3 == host) * 2)),
+        None,
+        "all disks are busy"
+    );
+    assert_eq!(slow(|round| [0, round, 0]), None, "it is one call");
 }

@@ -74,6 +74,11 @@ impl ApplicationChannels {
         Self { in_process, ..self }
     }
 
+    /// The same with connections of its own, whose calls do not queue behind the rows of these.
+    pub fn apart(&self) -> Self {
+        Self { connections: Arc::default(), ..self.clone() }
+    }
+
     /// The channel to an executor at `HOST:PORT`; a failed connection is not remembered.
     pub async fn channel(&self, address: &str) -> Result<BoxCloneSyncChannel> {
         self.dial(address, self.security.as_ref().map(|security| security.own.client())).await

@@ -21,12 +21,12 @@ use firesteel_proto::v1;
 use firesteel_proto::v1::shuffle_client::ShuffleClient;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
-use std::collections::{HashSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 use std::error::Error;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tonic::Code;
 
 /// Calls under way at once in a process, whatever the number of inputs.
@@ -75,6 +75,8 @@ pub struct OutputReader {
     files: Arc<OutputFiles>,
     /// The addresses that have not answered their last fetch, for all patience. The next one asks only once.
     silent: Arc<Mutex<HashSet<String>>>,
+    /// By query.
+    given_up: watch::Sender<BTreeMap<u128, BTreeSet<String>>>,
 }
 
 impl OutputReader {
@@ -87,12 +89,25 @@ impl OutputReader {
         let cores =
             tokio::runtime::Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers());
         let file_gate = Arc::new(Semaphore::new(READS_MAX.min(FILE_READS_PER_CORE * cores)));
-        Self { application, channels, local, gate, file_gate, files: Arc::default(), silent: Arc::default() }
+        Self {
+            application,
+            channels,
+            local,
+            gate,
+            file_gate,
+            files: Arc::default(),
+            silent: Arc::default(),
+            given_up: watch::Sender::default(),
+        }
     }
 
-    /// Whether the worker at this address can be reached from here.
-    pub async fn reaches(&self, address: &str) -> bool {
-        self.channels.worker_answers(address, self.application.to_string()).await
+    /// From now on this reader and its clones fetch no output of the query from these workers, however slowly they would still send.
+    /// Those that an earlier call has named count again.
+    pub fn give_up(&self, query: u128, workers: BTreeSet<String>) {
+        self.given_up.send_if_modified(|by_query| {
+            by_query.remove(&query);
+            !workers.is_empty() && by_query.insert(query, workers).is_none()
+        });
     }
 
     /// The batches of one partition. Nothing is read before the stream is polled. `inputs` is how many such streams share
@@ -237,7 +252,16 @@ impl Reading {
             SpawnedTask::spawn(
                 async move { fetch_patiently(&gate, &channels, &address, &request, pauses).await },
             );
-        let fetched = fetched.await.map_err(|stopped| lost(block, stopped))?;
+        let mut given_up = self.reader.given_up.subscribe();
+        let is_given_up = |by_query: &BTreeMap<u128, BTreeSet<String>>| {
+            by_query.get(&block.output.query).is_some_and(|workers| workers.contains(&self.worker))
+        };
+        let fetched = tokio::select! {
+            fetched = fetched => fetched.map_err(|stopped| lost(block, stopped))?,
+            _ = given_up.wait_for(is_given_up) => {
+                return Err(lost(block, format!("its worker {} is excluded", self.worker)));
+            }
+        };
         match fetched.as_ref().is_err_and(|status| !is_final(status)) {
             true => lock(&self.reader.silent).insert(self.address.clone()),
             false => lock(&self.reader.silent).remove(&self.address),

@@ -5,6 +5,7 @@ use crate::error_text::friendly;
 use crate::panics::{Since, lock};
 use crate::tasks::file_waits::FileWaits;
 use crate::tasks::runner::TaskRunner;
+use crate::transport::ANSWER_TIMEOUT;
 use datafusion::error::DataFusionError;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_proto::v1;
@@ -14,6 +15,7 @@ use firesteel_sources::directory::{self, Directory};
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use std::sync::{Arc, Mutex};
+use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tonic::{Request, Response, Status};
 
@@ -69,14 +71,16 @@ impl Tasks for TaskService {
         &self,
         request: Request<v1::MeasureRequest>,
     ) -> Result<Response<v1::MeasureResponse>, Status> {
-        let v1::MeasureRequest { query, known, is_last } = request.into_inner();
+        let v1::MeasureRequest { query, known, is_last, padding, given_up_workers } = request.into_inner();
+        self.runner.reader.give_up(run_id(&query)?, given_up_workers.into_iter().collect());
         let tasks = self.runner.meters.measure(run_id(&query)?, &known.into_iter().collect(), is_last);
         let file_wait_ms = lock(&self.file_waits).longest().as_millis() as u64;
-        Ok(Response::new(v1::MeasureResponse { tasks, file_wait_ms }))
+        Ok(Response::new(v1::MeasureResponse { tasks, file_wait_ms, padding }))
     }
 
     async fn probe(&self, request: Request<v1::ProbeRequest>) -> Result<Response<v1::ProbeResponse>, Status> {
-        let answers = self.runner.reader.reaches(&request.into_inner().address).await;
+        let connecting = TcpStream::connect(request.into_inner().address);
+        let answers = matches!(tokio::time::timeout(ANSWER_TIMEOUT, connecting).await, Ok(Ok(_)));
         Ok(Response::new(v1::ProbeResponse { answers }))
     }
 

@@ -181,6 +181,13 @@ impl Fleet {
         &self.excluded
     }
 
+    /// The excluded workers whose map outputs nobody shall wait for.
+    pub fn given_up(&self) -> BTreeSet<String> {
+        let without_outputs =
+            self.excluded.iter().filter(|(_, exclusion)| !exclusion.reason.spares_outputs());
+        without_outputs.map(|(worker, _)| worker.clone()).collect()
+    }
+
     pub fn readmit(&mut self, worker: &str) {
         self.excluded.remove(worker);
     }

@@ -93,11 +93,11 @@ pub async fn look(
     }
 }
 
-/// Two hosts, and how the driver finds an executor on the first and the worker of the second.
+/// Two hosts, and how the driver finds an executor on the first and a port of the second.
 pub struct Route {
     pub ends: Cut,
     pub executor: String,
-    pub worker: String,
+    pub target: String,
 }
 
 /// Has the executors try these routes, and returns those that are cut. An executor that does not say counts for nothing.
@@ -105,7 +105,7 @@ pub async fn cut_routes(channels: &ApplicationChannels, routes: Vec<Route>) -> V
     let cut = async |route: Route| {
         let call = async {
             let channel = channels.channel(&route.executor).await.ok()?;
-            TasksClient::new(channel).probe(v1::ProbeRequest { address: route.worker }).await.ok()
+            TasksClient::new(channel).probe(v1::ProbeRequest { address: route.target }).await.ok()
         };
         let response = tokio::time::timeout(2 * ANSWER_TIMEOUT, call).await.ok()??;
         (!response.into_inner().answers).then_some(route.ends)

@@ -72,15 +72,17 @@ async fn await_worker(cluster: &ClusterBackend, host: &Host) -> Verdict {
     }
 }
 
-/// From each host to the next ones in a ring.
+/// From each host to the next ones in a ring. Streams go to an executor's port, and cached rows come from its worker's.
 fn routes(hosts: &[&Host]) -> Vec<Route> {
-    let from = |(index, reader): (usize, &&Host)| {
-        let others = hosts.iter().cycle().skip(index + 1).take(PEERS_TRIED.min(hosts.len() - 1));
-        Vec::from_iter(others.map(|source| Route {
-            ends: Cut { reader: reader.worker.clone(), source: source.worker.clone() },
-            executor: reader.executor.clone(),
-            worker: source.address.clone(),
-        }))
-    };
-    hosts.iter().enumerate().flat_map(from).collect()
+    let mut routes = Vec::new();
+    for (index, reader) in hosts.iter().enumerate() {
+        for source in hosts.iter().cycle().skip(index + 1).take(PEERS_TRIED.min(hosts.len() - 1)) {
+            routes.extend([&source.address, &source.executor].map(|target| Route {
+                ends: Cut { reader: reader.worker.clone(), source: source.worker.clone() },
+                executor: reader.executor.clone(),
+                target: target.clone(),
+            }));
+        }
+    }
+    routes
 }

@@ -1,5 +1,5 @@
 //! Finds a host that is far slower than the others by how long its executors take to tell their measurements, and one with a
-//! hung mount. Pure.
+//! slow or hung mount. Pure.
 //!
 //! The thread of an executor's connections answers, whatever its operators do. So a task that is merely long, or has a hot key, does
 //! not show here, while a host does that lacks CPU time, swaps, or has a jammed link.
@@ -14,7 +14,7 @@ const LATE_FACTOR: u32 = 10;
 /// A pause that ends sooner is not worth starting a query again.
 const LAG_MAX: Duration = Duration::from_secs(15);
 /// A disk that is merely busy answers a single call sooner.
-const FILE_WAIT_MAX: Duration = Duration::from_secs(20);
+pub const FILE_WAIT_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Default)]
 pub struct Lags {
@@ -43,6 +43,38 @@ impl Lags {
             }
         }
         None
+    }
+}
+
+/// Hosts whose calls to a file system end, but take seconds each.
+#[derive(Debug, Default)]
+pub struct SlowDisks {
+    /// By worker: for how long it has been in such calls while most others were in none.
+    by_worker: BTreeMap<String, Duration>,
+}
+
+impl SlowDisks {
+    /// `waits` is as for [`stuck_worker`]. A call shows there only once it has lasted from one look of its executor to the next.
+    pub fn note(&mut self, waits: &[(&str, Duration)], round: Duration) -> Option<String> {
+        let all = BTreeSet::from_iter(waits.iter().map(|(worker, _)| *worker));
+        let waiting = waits.iter().filter(|(_, wait)| !wait.is_zero());
+        // A single long call is the business of `stuck_worker`.
+        let slow = BTreeSet::from_iter(
+            waiting.clone().filter(|(_, wait)| *wait < FILE_WAIT_MAX / 2).map(|(worker, _)| *worker),
+        );
+        if 2 * BTreeSet::from_iter(waiting.map(|(worker, _)| *worker)).len() > all.len() {
+            return None;
+        }
+
+        for worker in slow {
+            *self.by_worker.entry(worker.to_owned()).or_default() += round;
+        }
+        // Disks that are all busy take turns at being slow.
+        let mut times =
+            Vec::from_iter(all.iter().map(|worker| self.by_worker.get(*worker).copied().unwrap_or_default()));
+        times.sort_unstable();
+        let least = LAG_MAX.max(*times.get(times.len().checked_sub(1)? / 2)? * LATE_FACTOR);
+        self.by_worker.extract_if(.., |_, time| *time >= least).next().map(|(worker, _)| worker)
     }
 }
 

@@ -11,10 +11,11 @@ use firesteel_common::exclusion::ExclusionReason;
 use firesteel_proto::v1::tasks_client::TasksClient;
 use firesteel_proto::v1::{MeasureRequest, MeasureResponse, TaskName};
 use firesteel_runtime::settings::Mode;
+use firesteel_runtime::transport::ApplicationChannels;
 use forecast::Forecaster;
 use futures::future::join_all;
-use lag::{Lags, stuck_worker};
-use std::collections::HashMap;
+use lag::{Lags, SlowDisks, stuck_worker};
+use std::collections::{BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 use work::Work;
 
@@ -23,19 +24,27 @@ const INTERVAL: Duration = Duration::from_millis(400);
 const PATIENCE: Duration = Duration::from_secs(2);
 /// The end of a statement waits so long at most for the last numbers.
 const LAST_PATIENCE: Duration = Duration::from_millis(500);
+/// Once a query has lasted so long, each question and its answer are padded, which takes a link of 4 Mbit/s a quarter of a second.
+const PADDED_AFTER: Duration = Duration::from_secs(5);
+const PADDING_BYTES: usize = 64 << 10;
+/// For all executors together.
+const ALL_PADDING_BYTES: usize = 512 << 10;
 
 /// Measures one run of a query.
 pub struct Metering<'a> {
     cluster: &'a ClusterBackend,
     job: u32,
-    query: String,
+    query: u128,
     is_pipelined: bool,
     work: Work,
     forecaster: Forecaster,
     started: Instant,
     /// By executor: the tasks whose ends it has told last, and may forget.
     ended: HashMap<u32, Vec<TaskName>>,
+    /// For padded questions. Behind a large result, a healthy host's answer would be late.
+    own_channels: ApplicationChannels,
     lags: Lags,
+    slow_disks: SlowDisks,
 }
 
 impl<'a> Metering<'a> {
@@ -43,13 +52,15 @@ impl<'a> Metering<'a> {
         Self {
             cluster,
             job,
-            query: format!("{:032x}", run.graph.query),
+            query: run.graph.query,
             is_pipelined: run.choice.mode != Mode::Staged,
             work: Work::new(run.stages.clone()),
             forecaster: Forecaster::default(),
             started: Instant::now(),
             ended: HashMap::new(),
+            own_channels: cluster.channels.apart(),
             lags: Lags::default(),
+            slow_disks: SlowDisks::default(),
         }
     }
 
@@ -82,10 +93,22 @@ impl<'a> Metering<'a> {
     async fn measure(&mut self, is_last: bool) -> Option<(String, ExclusionReason)> {
         let ClusterBackend { channels, reach, board, .. } = self.cluster;
         let executors = reach.running();
+        let given_up = if is_last { BTreeSet::new() } else { reach.fleet().given_up() };
+        self.cluster.reader.give_up(self.query, given_up.clone());
+        let is_padded = !is_last && self.started.elapsed() >= PADDED_AFTER;
+        let padding =
+            if is_padded { PADDING_BYTES.min(ALL_PADDING_BYTES / executors.len().max(1)) } else { 0 };
+        let channels = if is_padded { &self.own_channels } else { channels };
         let began = Instant::now();
         let asked = executors.iter().map(|executor| {
             let known = self.ended.remove(&executor.number).unwrap_or_default();
-            let request = MeasureRequest { query: self.query.clone(), known, is_last };
+            let request = MeasureRequest {
+                query: format!("{:032x}", self.query),
+                known,
+                is_last,
+                padding: vec![0; padding],
+                given_up_workers: Vec::from_iter(given_up.iter().cloned()),
+            };
             let answer = async move {
                 let channel = channels.channel(&executor.address).await.ok()?;
                 let answer =
@@ -97,7 +120,7 @@ impl<'a> Metering<'a> {
         });
         let (answers, delays): (Vec<_>, Vec<_>) = join_all(asked).await.into_iter().unzip();
         let mut file_waits = Vec::new();
-        for (executor, MeasureResponse { tasks, file_wait_ms }) in answers.into_iter().flatten() {
+        for (executor, MeasureResponse { tasks, file_wait_ms, .. }) in answers.into_iter().flatten() {
             file_waits.push((executor.worker.as_str(), Duration::from_millis(file_wait_ms)));
             self.ended.insert(
                 executor.number,
@@ -115,7 +138,8 @@ impl<'a> Metering<'a> {
         let scanned = firesteel_proto::progress::scanned(stages.values());
         board.work_measured(self.job, stages, self.forecaster.next(self.started.elapsed(), share, scanned));
         // A driver that was stopped meanwhile has learnt nothing of that time.
-        let slow = self.lags.note(&delays, INTERVAL + began.elapsed().min(PATIENCE));
+        let round = INTERVAL + began.elapsed().min(PATIENCE);
+        let slow = self.lags.note(&delays, round).or(self.slow_disks.note(&file_waits, round));
         let stuck = stuck_worker(&file_waits).map(|worker| (worker, ExclusionReason::Stuck));
         stuck.or(slow.map(|worker| (worker, ExclusionReason::Slow)))
     }

@@ -126,7 +126,7 @@ impl Runner {
         let route = |reader: &String, source: &String| {
             let executor = self.executors.values().find(|executor| executor.worker == *reader)?;
             let ends = Cut { reader: reader.clone(), source: source.clone() };
-            Some(Route { ends, executor: executor.address.clone(), worker: self.hosts.get(source)?.clone() })
+            Some(Route { ends, executor: executor.address.clone(), target: self.hosts.get(source)?.clone() })
         };
         let mut workers = self.executors.values().map(|executor| &executor.worker);
         let third = workers.find(|worker| ![&cut.reader, &cut.source].contains(worker));
