@@ -4,7 +4,7 @@ use crate::hosts::hosts;
 use firesteel_common::exclusion::ExclusionReason;
 use firesteel_tests::cluster::{Cluster, Started, binary};
 use firesteel_tests::faults::{FAULTS, HOSTS};
-use firesteel_tests::{Share, hold};
+use firesteel_tests::{Share, hold, pyspark};
 use std::time::Duration;
 
 /// A run takes a quarter of the faults.
@@ -73,4 +73,12 @@ fn a_client_mode_driver_outlasts_a_minute_without_a_network() {
 
     let run = submitted.finish();
     assert_eq!((run.code, run.stdout.as_str()), (0, "s\n435\n"), "{}", run.stderr);
+}
+
+#[test]
+fn a_lost_checkpoint_is_only_made_again_with_the_same_values() {
+    let Some(cluster) = pyspark::with_workers(Cluster::start(0, 1), 1) else { return };
+    let flags = ["--conf=firesteel.cache.memoryFraction=0"];
+    let mut submit = pyspark::submit(&cluster, &flags, &pyspark::file("checks/lost_checkpoints.py"));
+    assert_eq!(pyspark::printed(&mut submit), "True\nTrue\n");
 }

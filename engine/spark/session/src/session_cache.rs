@@ -384,6 +384,9 @@ impl StatementContext<'_> {
                             &shown.title(&files),
                             Query { in_order: is_small(&plan, &self.functions.conf), plan },
                         )?;
+                        if matches!(subject, Subject::Checkpoint(_)) {
+                            cache.make_final();
+                        }
                         let table = cache.table();
                         remembered
                             .cached

@@ -33,7 +33,7 @@ use firesteel_runtime::tables::table::FileTable;
 use firesteel_sources::table::FormatTable;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
 /// How often one statement may find a cached table lost and have it made again.
@@ -83,6 +83,11 @@ pub enum CacheError {
         "{0} reads the session's own catalog, which is not cached\nhint: leave it as it is, or use CREATE VIEW"
     )]
     Catalog(String),
+    #[error(
+        "the rows of {0} are lost with a worker, and its nondeterministic expressions would give others now\nhint: make the checkpoint \
+         again; rows that have to outlast a worker belong in a table"
+    )]
+    Irreplaceable(String),
 }
 
 /// The cached tables of a session.
@@ -111,6 +116,10 @@ struct Inner {
     rows: Mutex<Rows>,
     /// How often the rows have been made.
     computations: AtomicU32,
+    /// Whether the query, or that of a cached table below it, has other values each time.
+    is_nondeterministic: bool,
+    /// Of a checkpoint: who has made it counts on its values.
+    is_final: AtomicBool,
     /// Held while the rows are made: several statements may need them at once.
     making: tokio::sync::Mutex<()>,
     owner: Weak<OwnedTable>,
@@ -140,14 +149,21 @@ enum Rows {
 
 impl CachedTable {
     /// The rows of a query, in no catalog: made when a plan that scans them first runs.
-    pub fn of(name: &str, query: LogicalPlan, maker: &SessionContext) -> DfResult<Arc<OwnedTable>> {
+    pub fn of(
+        name: &str,
+        query: LogicalPlan,
+        is_nondeterministic: bool,
+        maker: &SessionContext,
+    ) -> DfResult<Arc<OwnedTable>> {
         // Planning may choose views for text; the table has the types that it promises.
         let promised = query.schema().iter().map(|(table, field)| {
             cast(Expr::from((table, field)), field.data_type().clone()).alias(format!("{}'", field.name()))
         });
         let query = LogicalPlanBuilder::from(query.clone()).project(promised)?.build()?;
         let name = TableReference::bare(name);
-        let inputs = read_by(&query)?.iter().filter_map(|table| table.0.owner.upgrade()).collect();
+        let read = read_by(&query)?;
+        let inputs = read.iter().filter_map(|table| table.0.owner.upgrade()).collect();
+        let is_nondeterministic = is_nondeterministic || read.iter().any(|table| table.0.is_nondeterministic);
 
         let inner = |owner: &Weak<OwnedTable>| Inner {
             key: Resolve::new(maker).of(&name),
@@ -156,6 +172,8 @@ impl CachedTable {
             query,
             sources: BTreeSet::new(),
             maker: Some(maker.state()),
+            is_nondeterministic,
+            is_final: AtomicBool::new(false),
             rows: Mutex::default(),
             computations: AtomicU32::default(),
             making: tokio::sync::Mutex::default(),
@@ -168,6 +186,11 @@ impl CachedTable {
     /// More than one if rows were lost. The second time, the query may have given others.
     pub fn computations(&self) -> u32 {
         self.0.computations.load(Ordering::SeqCst)
+    }
+
+    /// Lost rows are only made again if they would be the same.
+    pub fn make_final(&self) {
+        self.0.is_final.store(true, Ordering::SeqCst);
     }
 
     fn kept(&self) -> Option<Arc<dyn KeptResult>> {
@@ -388,6 +411,9 @@ async fn make<B: Backend>(
     if table.is_filled() {
         return Ok(None);
     }
+    if table.0.is_final.load(Ordering::SeqCst) && table.0.is_nondeterministic && table.computations() > 0 {
+        return Err(CacheError::Irreplaceable(table.0.name.to_string()).into());
+    }
     // What is there of an earlier time goes first: there may not be room for both.
     table.invalidate();
     let (name, query, schema) = (table.0.name.to_string(), &table.0.query, table.schema());
@@ -513,6 +539,8 @@ impl CachedTables {
             query,
             sources,
             maker: None,
+            is_nondeterministic: false,
+            is_final: AtomicBool::new(false),
             rows,
             computations: AtomicU32::default(),
             making,
