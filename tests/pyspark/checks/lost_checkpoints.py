@@ -3,6 +3,7 @@
 import random
 from pathlib import Path
 
+from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 from pyspark.sql import functions as F
 
@@ -21,5 +22,5 @@ assert sorted(seeded.collect()) == before
 for frame in (drawn, above):
     try:
         frame.collect()
-    except Exception as error:
+    except PySparkException as error:
         print("nondeterministic expressions would give others" in str(error))
