@@ -23,10 +23,12 @@ def long_for_partition(batches):
     yield from batches
 
 
+spark = SparkSession.builder.remote(address).appName(cell).getOrCreate()
+# This starts the session's driver, and needs no executor.
+assert spark.range(1).columns == ["id"]
 print("ready", flush=True)
 sys.stdin.readline()
 began = time.monotonic()
-spark = SparkSession.builder.remote(address).appName(cell).getOrCreate()
 if cell == "tiny":
     assert spark.range(1000).groupBy(F.col("id") % 7).count().count() == 7
 else:

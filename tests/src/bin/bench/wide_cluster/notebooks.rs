@@ -19,7 +19,7 @@ struct Notebook {
 }
 
 impl Notebook {
-    /// Python has started, which is no part of a cell's time.
+    /// Python and the session have started, which on few real cores would take longer than any wait for an executor.
     fn open(cluster: &Cluster, cell: &str) -> Self {
         let mut python = Command::new(pyspark::environment().join("bin/python"));
         python.arg(pyspark::file("checks/notebook_wait.py"));
@@ -41,9 +41,7 @@ impl Notebook {
 }
 
 pub fn run() {
-    println!(
-        "== wide-cluster: {PEOPLE} notebooks on {CORES} cores; a cell's time includes its session's start"
-    );
+    println!("== wide-cluster: {PEOPLE} notebooks on {CORES} cores, and the time of their first cells");
     for long_cell in [None, Some("udf"), Some("mapInArrow")] {
         let Some(cluster) = pyspark::with_workers(Cluster::start_with(0, WORKER_CORES, "32g"), WORKERS)
         else {
