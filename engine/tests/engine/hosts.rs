@@ -113,13 +113,19 @@ fn a_host_is_stuck_if_it_waits_for_a_file_system_and_most_others_do_not() {
 fn a_host_is_slow_if_its_calls_to_a_file_system_take_seconds_again_and_again() {
     let slow = |seconds: fn(u64) -> [u64; 3]| {
         let mut disks = SlowDisks::default();
+        disks.note_task("a", 1, true);
+        disks.note_task("b", 1, true);
         (1..200).find_map(|round| {
+            [("a", 1), ("b", 1), ("c", 2)]
+                .into_iter()
+                .for_each(|(worker, stage)| disks.note_task(worker, stage, false));
             let waits =
                 Vec::from_iter(["a", "b", "c"].into_iter().zip(seconds(round).map(Duration::from_secs)));
             Some((round, disks.note(&waits, Duration::from_secs(1))?))
         })
     };
     assert_eq!(slow(|round| [0, round % 2 * 2, 0]), Some((29, "b".to_owned())));
+    assert_eq!(slow(|_| [0, 0, 2]), None, "nobody else has done its work");
     assert_eq!(slow(|_| [2, 4, 0]), None, "the file server is slow");
     assert_eq!(
         slow(|round| [0, 1, 2].map(|host| u64::from(round % 3 == host) * 2)),

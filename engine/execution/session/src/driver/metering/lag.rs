@@ -51,11 +51,26 @@ impl Lags {
 pub struct SlowDisks {
     /// By worker: for how long it has been in such calls while most others were in none.
     by_worker: BTreeMap<String, Duration>,
+    /// By stage: the workers on which a task of it has ended.
+    ended_on: BTreeMap<u32, BTreeSet<String>>,
+    /// Those that have told since the last round of a task which is behind another worker's.
+    behind: BTreeSet<String>,
 }
 
 impl SlowDisks {
+    /// Only a host counts whose work another has done already. A single writer may just have a slow file server.
+    pub fn note_task(&mut self, worker: &str, stage: u32, has_ended: bool) {
+        let ended_on = self.ended_on.entry(stage).or_default();
+        if has_ended {
+            ended_on.insert(worker.to_owned());
+        } else if ended_on.iter().any(|other| other != worker) {
+            self.behind.insert(worker.to_owned());
+        }
+    }
+
     /// `waits` is as for [`stuck_worker`]. A call shows there only once it has lasted from one look of its executor to the next.
     pub fn note(&mut self, waits: &[(&str, Duration)], round: Duration) -> Option<String> {
+        let behind = std::mem::take(&mut self.behind);
         let all = BTreeSet::from_iter(waits.iter().map(|(worker, _)| *worker));
         let waiting = waits.iter().filter(|(_, wait)| !wait.is_zero());
         // A single long call is the business of `stuck_worker`.
@@ -66,7 +81,7 @@ impl SlowDisks {
             return None;
         }
 
-        for worker in slow {
+        for worker in slow.into_iter().filter(|worker| behind.contains(*worker)) {
             *self.by_worker.entry(worker.to_owned()).or_default() += round;
         }
         // Disks that are all busy take turns at being slow.

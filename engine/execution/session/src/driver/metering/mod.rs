@@ -126,6 +126,10 @@ impl<'a> Metering<'a> {
                 executor.number,
                 tasks.iter().filter(|task| task.has_ended).filter_map(|task| task.name).collect(),
             );
+            for task in &tasks {
+                let stage = task.name.unwrap_or_default().stage;
+                self.slow_disks.note_task(&executor.worker, stage, task.has_ended);
+            }
             if self.is_pipelined {
                 board.tasks_measured(self.job, &tasks);
             }
