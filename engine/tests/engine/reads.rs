@@ -262,9 +262,8 @@ async fn a_file_that_has_changed_since_it_was_listed_is_an_error() {
                 friendly(&error).contains("/a.csv: the file has changed"),
                 "{dialect:?} {new:?}: {error}"
             );
-            // Another host may see the listed version. Spark's reader of CSV does not try that.
-            let expected = if matches!(dialect, Dialect::Spark) { Kind::Fatal } else { Kind::Retryable };
-            assert_eq!(classify(&error).kind(), expected, "{dialect:?} {new:?}");
+            // Another host may see the listed version.
+            assert_eq!(classify(&error).kind(), Kind::Retryable, "{dialect:?} {new:?}");
         }
     }
 }

@@ -33,6 +33,10 @@ impl FileError {
         self
     }
 
+    pub fn is_retryable(&self) -> bool {
+        self.source.is_retryable
+    }
+
     /// The first among the causes of an error.
     pub fn find(error: &DataFusionError) -> Option<&Self> {
         causes(error).find_map(|cause| cause.downcast_ref())

@@ -28,7 +28,7 @@ use std::sync::Arc;
 const ONE_CHUNK_BYTES: u64 = 4 << 20;
 /// Of one read that was not foreseen.
 const REQUESTS_AT_ONCE: usize = 16;
-pub(super) const CHANGED: &str = "the file has changed since it was listed";
+pub const CHANGED: &str = "the file has changed since it was listed";
 
 #[derive(Debug)]
 pub struct PinnedStore {

@@ -93,11 +93,12 @@ pub fn skipped(ignored: IgnoredFiles, error: DataFusionError) -> Result<()> {
     if ignored.covers(&error) || ignored.corrupt && is_damage { Ok(()) } else { Err(error) }
 }
 
-/// What is wrong with a file, as Spark tells it. No task is retried for it.
+/// What is wrong with a file, as Spark tells it. A task is retried for it only if another host may read the file otherwise.
 fn unreadable(address: &str, error: DataFusionError) -> DataFusionError {
     if is_transient(&error) {
         return error;
     }
+    let is_retryable = FileError::find(&error).is_some_and(FileError::is_retryable);
     let message = match Condition::found_in(&error.to_string()) {
         // It is about a pattern or a setting, not about the file.
         Some(cause) if cause.name.starts_with("INCONSISTENT_BEHAVIOR_CROSS_VERSION") => {
@@ -107,7 +108,7 @@ fn unreadable(address: &str, error: DataFusionError) -> DataFusionError {
         None => in_file(address, error).message().into_owned(),
     };
     let condition = Condition::new("FAILED_READ_FILE.NO_HINT", "KD001", message).with("path", address);
-    SourceError::new("KD001", condition.carried()).into()
+    SourceError { is_retryable, ..SourceError::new("KD001", condition.carried()) }.into()
 }
 
 impl State {
