@@ -8,22 +8,18 @@ use crate::driver::Attached;
 use crate::registry::registry;
 use crate::sql::cache::{CachedTable, OwnedTable};
 use datafusion::catalog::TableProvider;
-use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SendableRecordBatchStream, SessionStateBuilder};
-use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use firesteel_common::settings::{self, Property, Reader};
 use firesteel_common::{ProgramLaunch, PythonLaunch, local, pyspark};
 use firesteel_operators::UpdateOwner;
-use firesteel_operators::step_as;
 use firesteel_runtime::notices::{self, Notices};
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::SplitsHotKeys;
 use firesteel_sources::PlanTarget;
 use firesteel_sources::file_counts::CommittedFiles;
-use firesteel_spark_python::Work;
 use firesteel_spark_python::{Environment, Language};
 use firesteel_spark_session::client::JobProgress;
 use firesteel_spark_session::{
@@ -405,11 +401,9 @@ impl EngineSession for OnExecutors {
 
     fn cache(&self, name: &str, query: Query) -> Result<Arc<dyn Cache>> {
         let maker = self.session(&query).context();
-        let is_nondeterministic = has_other_values_each_time(&query.plan)?;
         Ok(Arc::new(Cached(CachedTable::of(
             name,
             private_files::carried(with_metrics(query.plan)?, &self.private)?,
-            is_nondeterministic,
             maker,
         )?)))
     }
@@ -426,19 +420,9 @@ impl Cache for Cached {
         self.0.0.computations()
     }
 
-    fn make_final(&self) {
-        self.0.0.make_final();
+    fn make_final(&self, columns: usize) {
+        self.0.0.make_final(columns);
     }
-}
-
-/// Spark's `rand()` does not count: its seed is a part of the plan.
-fn has_other_values_each_time(plan: &LogicalPlan) -> Result<bool> {
-    let search = plan.apply_with_subqueries(|node| {
-        let calls_such_a_function = step_as::<Work>(node).is_some_and(|call| call.is_nondeterministic);
-        let is_found = calls_such_a_function || node.expressions().iter().any(Expr::is_volatile);
-        Ok(if is_found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
-    })?;
-    Ok(search == TreeNodeRecursion::Stop)
 }
 
 fn plan_for_spark(config: &mut SessionConfig) {

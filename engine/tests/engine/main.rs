@@ -10,6 +10,7 @@ mod encoding;
 mod file_lists;
 mod files;
 mod filters;
+mod fingerprint;
 mod fleet;
 mod forecast;
 mod held_rows;

@@ -179,7 +179,7 @@ async fn frames_are_full_however_many_partitions_there_are() {
     let plan = RepartitionExec::try_new(scan, Partitioning::Hash(vec![key], PARTITIONS)).unwrap();
     let dir = tempfile::tempdir().unwrap();
     let mut out = writer(&launch(dir.path()), 0, PARTITIONS, 0, &unbounded());
-    Head::take(Arc::new(plan)).run(&SessionContext::new().task_ctx(), &mut out).await.unwrap();
+    Head::take(Arc::new(plan)).run(&SessionContext::new().task_ctx(), &mut out, 0).await.unwrap();
     assert_eq!(out.finish().await.unwrap().rows, ROWS as u64);
     for partition in (0..PARTITIONS).step_by(64) {
         let frames = read(dir.path(), 0, partition).await.unwrap();

@@ -80,5 +80,5 @@ fn a_lost_checkpoint_is_only_made_again_with_the_same_values() {
     let Some(cluster) = pyspark::with_workers(Cluster::start(0, 1), 1) else { return };
     let flags = ["--conf=firesteel.cache.memoryFraction=0"];
     let mut submit = pyspark::submit(&cluster, &flags, &pyspark::file("checks/lost_checkpoints.py"));
-    assert_eq!(pyspark::printed(&mut submit), "True\nTrue\n");
+    assert_eq!(pyspark::printed(&mut submit), "True\n".repeat(4));
 }

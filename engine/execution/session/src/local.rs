@@ -124,7 +124,8 @@ impl Backend for LocalBackend {
             *batch = RecordBatch::try_new(Arc::clone(&schema), columns).map_err(DataFusionError::from)?;
         }
         let result = Arc::new(MemTable::try_new(schema, partitions)?);
-        Ok(Kept { result, rows, bytes })
+        // They cannot get lost.
+        Ok(Kept { result, rows, bytes, fingerprint: Default::default() })
     }
 
     fn job_started(&self, _job: u32) {

@@ -123,7 +123,7 @@ class RDD:
         return self._level
 
     def checkpoint(self) -> None:
-        self.is_checkpointed = self._node.is_cached = True
+        self.is_checkpointed = self._node.is_cached = self._node.is_checkpointed = True
 
     def localCheckpoint(self) -> None:
         self._is_locally_checkpointed = True

@@ -52,7 +52,7 @@ class Batches(Stored):
         def to_rdd(batches: Iterable[Any]) -> Iterator[Any]:
             return pieces.to_batches(message for batch in batches for message in _packed(batch, is_in_order))
 
-        return rows.mapInArrow(to_rdd, jobs.ROWS).localCheckpoint()
+        return jobs.recomputable(rows.mapInArrow(to_rdd, jobs.ROWS)).localCheckpoint()
 
 
 def _packed(batch: Any, is_in_order: bool) -> Iterator[pieces.Message]:

@@ -71,8 +71,9 @@ class Stage:
         table = _frame_of(self._session, pa.table([list(column) for column in zip(*routes)], schema=ROUTES))
         return table.join(kept, "p").selectExpr("task AS p", "i", "s", "k", "v")
 
-    def keep(self, write: task.Writer) -> Any:
-        kept = self.frame(write).localCheckpoint(eager=not self.accumulators)
+    def keep(self, write: task.Writer, is_checkpoint: bool = False) -> Any:
+        frame = self.frame(write)
+        kept = (frame if is_checkpoint else recomputable(frame)).localCheckpoint(eager=not self.accumulators)
         if self.accumulators:
             # Rows that are lost later are computed again, and nobody looks at their updates.
             self.add_up(content for _, content in _messages(kept.where(f"p = {pieces.UPDATES}")))
@@ -96,6 +97,15 @@ class Shuffled(Stored):
         return Stage(session, self.parents[0]).keep(task.to_targets)
 
 
+def recomputable(frame: Any) -> Any:
+    """A checkpoint of this may have other rows after a loss, as Spark's shuffles and cached RDDs may."""
+    from firesteel import binding
+
+    # Behind a bound plan's id the driver would not see the hint.
+    with binding.paused():
+        return frame.hint("firesteel_recomputable")
+
+
 def prepare(session: Any, node: Node) -> None:
     """Computes what the node needs and is to be kept, parents first. Loops make lineages too deep for recursion."""
     Node.release()
@@ -112,7 +122,7 @@ def prepare(session: Any, node: Node) -> None:
                 if node.kept is None and isinstance(node, Stored):
                     node.kept = node.store(session)
                 elif node.kept is None:
-                    node.kept = Stage(session, node).keep(task.in_place)
+                    node.kept = Stage(session, node).keep(task.in_place, node.is_checkpointed)
 
 
 def collect(session: Any, node: Node, partitions: Sequence[int] | None = None) -> list[Any]:

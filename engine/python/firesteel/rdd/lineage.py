@@ -29,7 +29,7 @@ class Node:
 
     def __init__(self, *parents: Node) -> None:
         self.parents, self.id = parents, next(_ids)
-        self.is_cached = False
+        self.is_cached = self.is_checkpointed = False
         self.lock = threading.Lock()
         self._count: int | None = None
 

@@ -142,6 +142,9 @@ fn encoded(rel_type: RelType, plan_id: Option<i64>) -> Bytes {
     wire::Relation { common: Some(common), rel_type: Some(rel_type) }.encode_to_vec().into()
 }
 
+/// With it, `firesteel/rdd/jobs.py` keeps shuffles and cached RDDs. As in Spark, those may have other rows after a loss.
+const RECOMPUTABLE_HINT: &str = "firesteel_recomputable";
+
 /// The rows are computed once, and stay on the workers.
 fn checkpoint(
     cx: &StatementContext<'_>,
@@ -156,6 +159,9 @@ fn checkpoint(
     let subject = Subject::Checkpoint(relation_id.clone());
     cx.session.cache().persist(subject.clone(), MEMORY_AND_DISK);
     let rows = Arc::new(cx.cached(&subject, resolved.rows.without_hidden_keys())?);
+    if !matches!(&relation.node, Node::Hint { name, .. } if name == RECOMPUTABLE_HINT) {
+        cx.session.cache().make_final(&subject, rows.visible_stored_columns());
+    }
     cx.session.cache().is_held_by(&subject, &rows);
     cx.session.keep(&relation_id, CachedRelation::Checkpoint(rows));
     if eager {

@@ -261,6 +261,11 @@ impl Rows {
         Ok(Self { plan: renamed(kept, ids)?, ..self })
     }
 
+    /// So many of the first stored columns are the user's. Those behind them tell the rows' places, which depend on the executors.
+    pub fn visible_stored_columns(&self) -> usize {
+        self.scope.columns.iter().map(|column| &column.id).collect::<HashSet<_>>().len()
+    }
+
     /// The ids that later steps may ask for, each once.
     fn needed(&self) -> Vec<String> {
         let dealt = self.layout.iter().filter_map(|layout| match &layout.by {

@@ -116,8 +116,8 @@ pub trait Cache: Send + Sync {
     /// How often the rows have been computed. Those that are lost with a worker are computed again.
     fn computations(&self) -> u32;
 
-    /// For a checkpoint: its readers fail where lost rows would be computed with other values.
-    fn make_final(&self);
+    /// For a checkpoint: its readers fail where lost rows come out with other values in their first `columns`.
+    fn make_final(&self, columns: usize);
 }
 
 /// A query's plans, a node on each line.

@@ -288,6 +288,13 @@ impl SessionCache {
         self.cached.retain(|subject, _| matches!(subject, Subject::Checkpoint(_)));
     }
 
+    /// See [`Cache::make_final`].
+    pub fn make_final(&self, subject: &Subject, columns: usize) {
+        if let Some((cache, _)) = self.cached.get(subject).and_then(|cached| cached.rows.as_ref()) {
+            cache.make_final(columns);
+        }
+    }
+
     pub fn level(&self, subject: &Subject) -> Option<StorageLevel> {
         self.cached.get(subject).map(|cached| cached.level)
     }
@@ -384,9 +391,6 @@ impl StatementContext<'_> {
                             &shown.title(&files),
                             Query { in_order: is_small(&plan, &self.functions.conf), plan },
                         )?;
-                        if matches!(subject, Subject::Checkpoint(_)) {
-                            cache.make_final();
-                        }
                         let table = cache.table();
                         remembered
                             .cached

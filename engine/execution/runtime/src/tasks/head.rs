@@ -4,6 +4,7 @@
 //! go into the partitions of a map output, and a broadcast is stored once, whatever the number of its readers.
 
 use crate::shuffle::OutputWriter;
+use crate::tasks::Fingerprint;
 use arrow::array::RecordBatch;
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
@@ -52,8 +53,14 @@ impl Head {
         }
     }
 
-    /// Runs the fragment to its end.
-    pub async fn run(&self, context: &Arc<TaskContext>, writer: &mut OutputWriter) -> Result<()> {
+    /// Runs the fragment to its end. Returns the fingerprint of so many columns.
+    pub async fn run(
+        &self,
+        context: &Arc<TaskContext>,
+        writer: &mut OutputWriter,
+        fingerprint_columns: usize,
+    ) -> Result<Fingerprint> {
+        let mut fingerprint = Fingerprint::default();
         let inputs = self.plan.output_partitioning().partition_count();
         let streams = (0..inputs)
             .map(|i| Ok(self.plan.execute(i, Arc::clone(context))?.map(move |batch| (i, batch))))
@@ -69,6 +76,9 @@ impl Head {
         let mut waiting = Waiting::new(self.partitions(), rows);
         while let Some((input, batch)) = batches.next().await {
             let batch = batch?;
+            if fingerprint_columns > 0 {
+                fingerprint = fingerprint.and(Fingerprint::of(&batch, fingerprint_columns)?);
+            }
             let parts = match &mut sorter {
                 Some(sorter) => sorter.partition_iter(batch.clone())?.collect::<Result<Vec<_>>>()?,
                 None => vec![(input, batch.clone())],
@@ -81,7 +91,8 @@ impl Head {
                 waiting.flush(writer).await?;
             }
         }
-        waiting.flush(writer).await
+        waiting.flush(writer).await?;
+        Ok(fingerprint)
     }
 }
 

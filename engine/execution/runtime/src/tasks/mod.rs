@@ -4,8 +4,10 @@
 //! head would send to consumers goes into one.
 
 mod compact;
+mod cpu_probe;
 mod failure;
 mod file_waits;
+mod fingerprint;
 mod head;
 mod inputs;
 mod metrics;
@@ -13,7 +15,9 @@ mod runner;
 mod service;
 
 pub use compact::{compact_scans, in_pieces};
-pub use failure::classify;
+pub use cpu_probe::CPU_PROBE_TIME;
+pub use failure::{classify, may_be_of_one_host};
+pub use fingerprint::Fingerprint;
 pub use head::Head;
 pub use inputs::TaskInputs;
 pub use metrics::decode as decode_metrics;

@@ -174,7 +174,7 @@ impl TaskRunner {
             request.inline_bytes_max,
             context.memory_pool(),
         );
-        head.run(&context, &mut writer).await?;
+        let fingerprint = head.run(&context, &mut writer, request.fingerprint_columns as usize).await?;
         let written = writer.finish().await?;
         let spilled = spilled_bytes(&head.plan);
         let metrics = match (request.collect_metrics, request.frugal) {
@@ -196,6 +196,7 @@ impl TaskRunner {
             spilled_bytes: spilled,
             filter_parts: keys.take().iter().map(v1::FilterPart::from).collect(),
             accumulator_updates: updates.take(),
+            fingerprint: fingerprint.0,
             dir: self.directory.path().display().to_string(),
             machine: self.machine.clone(),
         })

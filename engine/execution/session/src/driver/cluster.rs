@@ -40,6 +40,7 @@ use firesteel_runtime::plans::optimized::{
 };
 use firesteel_runtime::settings::{Mode, Settings};
 use firesteel_runtime::shuffle::OutputReader;
+use firesteel_runtime::tasks::Fingerprint;
 use firesteel_runtime::transport::{ANSWER_TIMEOUT, ApplicationChannels};
 use firesteel_sources::{Registry, file_counts};
 use std::collections::BTreeSet;
@@ -406,9 +407,11 @@ impl Backend for ClusterBackend {
         self.board.mode_chosen(job, choice.to_string());
         let run = query.run_staged(&choice, Some(planned), Purpose::Keep).await;
         let outputs = self.with_killings(&killed, run).await?;
+        let fingerprint =
+            outputs.iter().map(|output| output.fingerprint).fold(Fingerprint::default(), Fingerprint::and);
         let kept = self.kept(table, schema, outputs).cached(&self.board, &self.reach, state.task_ctx());
         let (rows, bytes) = (kept.rows(), kept.bytes());
-        Ok(Kept { result: Arc::new(kept), rows, bytes })
+        Ok(Kept { result: Arc::new(kept), rows, bytes, fingerprint })
     }
 
     fn job_started(&self, job: u32) {

@@ -197,6 +197,7 @@ impl Mover {
                     machine,
                     partition_bytes,
                     rows,
+                    fingerprint: kept.fingerprint,
                 });
             }
             Outcome::Success(_) => "the copy is no file".to_owned(),

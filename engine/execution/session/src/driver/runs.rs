@@ -14,6 +14,7 @@ use crate::driver::prepare::{Prepared, Room, prepare, state_on};
 use crate::driver::reach::Pin;
 use crate::error::RunError;
 use crate::session::rows::{Output, Outputs};
+use crate::sql::cache::FingerprintColumns;
 use arrow::array::RecordBatch;
 use datafusion::error::Result as DfResult;
 use datafusion::execution::{SessionState, TaskContext};
@@ -341,6 +342,8 @@ impl ClusterBackend {
     /// The run goes stage by stage: where, the scheduler says.
     pub fn use_stages(&self, run: &mut Prepared, job: u32, purpose: Purpose) -> StagedQuery {
         let config = run.state.config_mut();
+        let fingerprinted = config.get_extension::<FingerprintColumns>();
+        run.graph.fingerprint_columns = fingerprinted.map_or(0, |columns| columns.0 as u32);
         let settings = config.options().extensions.get::<StatementSettings>();
         let pool = settings.map_or("", |settings| settings.scheduler_pool.as_str());
         let stages = StagedQuery::new(&self.jobs, pool, run.graph.clone(), self.reader.clone(), purpose);

@@ -30,11 +30,12 @@ use firesteel_macros::outline_futures;
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::{Improved, Sharing, optimized};
 use firesteel_runtime::tables::table::FileTable;
+use firesteel_runtime::tasks::Fingerprint;
 use firesteel_sources::table::FormatTable;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 /// How often one statement may find a cached table lost and have it made again.
 const RECOMPUTATIONS_MAX: u32 = 4;
@@ -60,7 +61,13 @@ pub struct Kept {
     pub rows: u64,
     /// As it is stored.
     pub bytes: u64,
+    /// Of the [`FingerprintColumns`], if the query's session has named any.
+    pub fingerprint: Fingerprint,
 }
+
+/// An extension of a session's configuration: so many of the kept rows' first columns make their fingerprint.
+#[derive(Debug, Clone, Copy)]
+pub struct FingerprintColumns(pub usize);
 
 /// What cannot be done with cached tables.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -84,8 +91,8 @@ pub enum CacheError {
     )]
     Catalog(String),
     #[error(
-        "the rows of {0} are lost with a worker, and its nondeterministic expressions would give others now\nhint: make the checkpoint \
-         again; rows that have to outlast a worker belong in a table"
+        "the rows of {0} are lost with a worker, and computing them again has given others: its query is nondeterministic, or its \
+         sources have changed\nhint: make the checkpoint again; rows that have to outlast a worker belong in a table"
     )]
     Irreplaceable(String),
 }
@@ -116,10 +123,10 @@ struct Inner {
     rows: Mutex<Rows>,
     /// How often the rows have been made.
     computations: AtomicU32,
-    /// Whether the query, or that of a cached table below it, has other values each time.
-    is_nondeterministic: bool,
-    /// Of a checkpoint: who has made it counts on its values.
-    is_final: AtomicBool,
+    /// Of a checkpoint: who has made it counts on the values of these columns.
+    final_columns: OnceLock<FingerprintColumns>,
+    /// Of its first rows.
+    fingerprint: OnceLock<Fingerprint>,
     /// Held while the rows are made: several statements may need them at once.
     making: tokio::sync::Mutex<()>,
     owner: Weak<OwnedTable>,
@@ -149,21 +156,14 @@ enum Rows {
 
 impl CachedTable {
     /// The rows of a query, in no catalog: made when a plan that scans them first runs.
-    pub fn of(
-        name: &str,
-        query: LogicalPlan,
-        is_nondeterministic: bool,
-        maker: &SessionContext,
-    ) -> DfResult<Arc<OwnedTable>> {
+    pub fn of(name: &str, query: LogicalPlan, maker: &SessionContext) -> DfResult<Arc<OwnedTable>> {
         // Planning may choose views for text; the table has the types that it promises.
         let promised = query.schema().iter().map(|(table, field)| {
             cast(Expr::from((table, field)), field.data_type().clone()).alias(format!("{}'", field.name()))
         });
         let query = LogicalPlanBuilder::from(query.clone()).project(promised)?.build()?;
         let name = TableReference::bare(name);
-        let read = read_by(&query)?;
-        let inputs = read.iter().filter_map(|table| table.0.owner.upgrade()).collect();
-        let is_nondeterministic = is_nondeterministic || read.iter().any(|table| table.0.is_nondeterministic);
+        let inputs = read_by(&query)?.iter().filter_map(|table| table.0.owner.upgrade()).collect();
 
         let inner = |owner: &Weak<OwnedTable>| Inner {
             key: Resolve::new(maker).of(&name),
@@ -172,8 +172,8 @@ impl CachedTable {
             query,
             sources: BTreeSet::new(),
             maker: Some(maker.state()),
-            is_nondeterministic,
-            is_final: AtomicBool::new(false),
+            final_columns: OnceLock::new(),
+            fingerprint: OnceLock::new(),
             rows: Mutex::default(),
             computations: AtomicU32::default(),
             making: tokio::sync::Mutex::default(),
@@ -188,9 +188,19 @@ impl CachedTable {
         self.0.computations.load(Ordering::SeqCst)
     }
 
-    /// Lost rows are only made again if they would be the same.
-    pub fn make_final(&self) {
-        self.0.is_final.store(true, Ordering::SeqCst);
+    /// Rows that are made again only count if their first `columns` have the same values. No look at the plan could tell that:
+    /// a database, a `LIMIT`, ties in a window and any function of the user's may give others.
+    pub fn make_final(&self, columns: usize) {
+        self.0.final_columns.get_or_init(|| FingerprintColumns(columns));
+    }
+
+    /// `reader` is the session that needs the rows.
+    fn making_context(&self, reader: &SessionContext) -> SessionContext {
+        let Some(mut maker) = self.0.maker.clone() else { return reader.clone() };
+        if let Some(columns) = self.0.final_columns.get() {
+            maker.config_mut().set_extension(Arc::new(*columns));
+        }
+        SessionContext::new_with_state(maker)
     }
 
     fn kept(&self) -> Option<Arc<dyn KeptResult>> {
@@ -305,10 +315,21 @@ fn read_by(query: &LogicalPlan) -> DfResult<Vec<CachedTable>> {
 
 /// Whether the optimizer removes every scan of the table, as in `true OR id IN (SELECT … FROM table)`.
 async fn is_optimized_away(ctx: &SessionContext, query: &LogicalPlan, table: &CachedTable) -> DfResult<bool> {
-    let Improved { plan, shared, .. } = optimized(&ctx.state(), query, Sharing::Required).await?;
+    // By name, because the optimizer wraps the tables that it has measured.
+    let resolve = Resolve::new(ctx);
+    let mut names = BTreeSet::new();
+    query.apply_with_subqueries(|node| {
+        if let LogicalPlan::TableScan(scan) = node
+            && source_as_provider(&scan.source).is_ok_and(|provider| table.is(&provider))
+        {
+            names.insert(resolve.of(&scan.table_name));
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })?;
 
+    let Improved { plan, shared, .. } = optimized(&ctx.state(), query, Sharing::Required).await?;
     for plan in shared.iter().map(|part| &part.plan).chain([&plan]) {
-        if read_by(plan)?.iter().any(|read| Arc::ptr_eq(&read.0, &table.0)) {
+        if !sources(plan, &resolve)?.is_disjoint(&names) {
             return Ok(false);
         }
     }
@@ -411,13 +432,13 @@ async fn make<B: Backend>(
     if table.is_filled() {
         return Ok(None);
     }
-    if table.0.is_final.load(Ordering::SeqCst) && table.0.is_nondeterministic && table.computations() > 0 {
-        return Err(CacheError::Irreplaceable(table.0.name.to_string()).into());
+    // What is there of an earlier time goes first: there may not be room for both. Without its lost rows, a scan of a
+    // checkpoint would compute others that nobody compares.
+    if table.0.final_columns.get().is_none() {
+        table.invalidate();
     }
-    // What is there of an earlier time goes first: there may not be room for both.
-    table.invalidate();
     let (name, query, schema) = (table.0.name.to_string(), &table.0.query, table.schema());
-    let ctx = &table.0.maker.clone().map_or_else(|| ctx.clone(), SessionContext::new_with_state);
+    let ctx = &table.making_context(ctx);
     let query = &*crate::catalog::bind(&ctx.state(), query).await?;
     // A cached table may read others.
     let mut reading = Reading::of(query)?;
@@ -429,6 +450,9 @@ async fn make<B: Backend>(
             Err(error) => return Err(error),
         }
     };
+    if *table.0.fingerprint.get_or_init(|| kept.fingerprint) != kept.fingerprint {
+        return Err(CacheError::Irreplaceable(name).into());
+    }
     table.0.computations.fetch_add(1, Ordering::SeqCst);
     *lock(&table.0.rows) = Rows::Kept(kept.result);
     lock(&table.0.inputs).clear();
@@ -539,8 +563,8 @@ impl CachedTables {
             query,
             sources,
             maker: None,
-            is_nondeterministic: false,
-            is_final: AtomicBool::new(false),
+            final_columns: OnceLock::new(),
+            fingerprint: OnceLock::new(),
             rows,
             computations: AtomicU32::default(),
             making,

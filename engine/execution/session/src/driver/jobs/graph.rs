@@ -27,6 +27,8 @@ pub struct Graph {
     pub query: u128,
     /// What its run-time filters are known by; empty if it has none.
     pub filter_scope: String,
+    /// So many of the results' first columns make their fingerprints.
+    pub fingerprint_columns: u32,
 }
 
 #[derive(Debug, Clone)]

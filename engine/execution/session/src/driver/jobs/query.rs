@@ -19,6 +19,7 @@ use firesteel_common::shuffle::OutputId;
 use firesteel_engine_core::{AttemptId, JobError, JobId, StageId, TaskId};
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::shuffle::{OutputReader, ShuffleError, Source, find_shuffle_error};
+use firesteel_runtime::tasks::Fingerprint;
 use firesteel_runtime::tasks::decode_metrics;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
@@ -118,6 +119,7 @@ pub struct KeptOutput {
     pub machine: String,
     pub partition_bytes: Vec<u64>,
     pub rows: u64,
+    pub fingerprint: Fingerprint,
 }
 
 /// A query that is under way. It lives as long as its job, whose fragments know it; see [`StagedQuery::guard`].

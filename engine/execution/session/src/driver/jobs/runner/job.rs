@@ -8,6 +8,7 @@ use crate::driver::jobs::query::{Fragment, News, TaskKeyParts};
 use crate::driver::jobs::sizing::Sizing;
 use firesteel_engine_core::AttemptId;
 use firesteel_operators::UpdateOwner;
+use firesteel_runtime::tasks::Fingerprint;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -35,6 +36,7 @@ pub struct Job {
     pub(super) keep: bool,
     /// Bytes of the partitions and rows of results that are to be kept, and of what may be shared out.
     pub(super) measured: HashMap<AttemptId, (Vec<u64>, u64)>,
+    pub(super) fingerprints: HashMap<AttemptId, Fingerprint>,
     /// What the last attempt of each task has added to accumulators.
     pub(super) updates: BTreeMap<TaskKeyParts, Vec<Vec<u8>>>,
     pub(super) finished_stages: HashSet<u32>,
@@ -65,6 +67,7 @@ impl Job {
             changed: false,
             keep: false,
             measured: HashMap::new(),
+            fingerprints: HashMap::new(),
             updates: BTreeMap::new(),
             finished_stages: HashSet::new(),
             not_kept: None,

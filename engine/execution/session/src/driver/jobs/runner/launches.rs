@@ -14,6 +14,7 @@ use firesteel_common::shuffle::OutputId;
 use firesteel_engine_core::{AttemptId, Event, ExecutorId, Failure, Hints, Output, Place, TaskId, WorkerKey};
 use firesteel_proto::v1;
 use firesteel_runtime::settings::Compression;
+use firesteel_runtime::tasks::{Fingerprint, may_be_of_one_host};
 use futures::FutureExt;
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
@@ -122,6 +123,7 @@ impl Runner {
             collect_metrics: fragment.wants_metrics(),
             frugal: hints.out_of_memory_before > 0,
             alone: hints.out_of_memory_before > 1,
+            fingerprint_columns: if kept { job.graph.fingerprint_columns } else { 0 },
             compression: self.compression().to_owned(),
         };
         Some(Order { request, fragment, filters })
@@ -200,6 +202,9 @@ impl Runner {
             if kept || job.graph.stages.values().any(|s| Graph::split_input(s) == Some(attempt.task.stage.0))
             {
                 job.measured.insert(attempt, (success.partition_bytes.clone(), success.rows));
+            }
+            if kept {
+                job.fingerprints.insert(attempt, Fingerprint(success.fingerprint));
             }
             success.filter_parts.into_iter().for_each(|part| job.filters.add(part));
             if !success.accumulator_updates.is_empty() || job.updates.contains_key(&key) {

@@ -67,7 +67,8 @@ impl Runner {
                 }
                 let (partition_bytes, rows) = job.measured.get(&attempt)?.clone();
                 let (dir, machine) = self.dirs.get(&worker).cloned().unwrap_or_default();
-                kept.push(KeptOutput { output, worker, dir, machine, partition_bytes, rows });
+                let fingerprint = *job.fingerprints.get(&attempt)?;
+                kept.push(KeptOutput { output, worker, dir, machine, partition_bytes, rows, fingerprint });
             }
         }
         job.not_kept = Some(not_kept);
