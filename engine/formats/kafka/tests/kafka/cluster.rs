@@ -101,8 +101,13 @@ impl Cluster {
     /// As a task does, with a writer that it has decoded. Gives the number of rows.
     pub fn write(&self, pairs: Pairs<'_>, columns: &[(&str, ArrayRef)]) -> Result<u64> {
         let writer = KafkaFormat.decode_writer(&self.writer(pairs).encode()?)?;
-        let run =
-            WriteRun { id: String::new(), directory: None, attempt: None, progress: Default::default() };
+        let run = WriteRun {
+            id: String::new(),
+            directory: None,
+            landmark: None,
+            attempt: None,
+            progress: Default::default(),
+        };
         let attempt = Attempt { run, partition: 0, partitions: 1, ordering: None };
 
         let rows = RecordBatch::try_from_iter(columns.iter().cloned())?;

@@ -5,7 +5,7 @@ use crate::write::{CommitProgress, with_run};
 use arrow::array::{ArrayRef, AsArray, BinaryArray, RecordBatch, StringArray, UInt64Array};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt64Type};
 use async_trait::async_trait;
-use datafusion::common::internal_err;
+use datafusion::common::{exec_err, internal_err};
 use datafusion::error::Result;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -21,6 +21,7 @@ use futures::future::BoxFuture;
 use futures::stream;
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// Begins and ends the runs of a write, in the driver. A query that starts again aborts its run and begins another.
@@ -35,6 +36,11 @@ pub trait Committer: fmt::Debug + Send + Sync {
 
     /// Removes what the run has written, as far as it can. A driver that is killed does not call it.
     async fn abort(&self, run: &WriteRun, runtime: &RuntimeEnv);
+
+    /// Where tasks write, if that is on a file system which they have to share with the driver.
+    fn shared_directory(&self) -> Option<PathBuf> {
+        None
+    }
 }
 
 /// Sees in the driver what the tasks have written to a directory. An error aborts the write.
@@ -61,11 +67,30 @@ pub struct WriteRun {
     /// A UUID.
     pub id: String,
     pub directory: Option<Directory>,
+    /// As much of [`Committer::shared_directory`] as exists for the driver. A host that lacks it lacks the mount.
+    pub landmark: Option<PathBuf>,
     /// In a task of a staged query: the name of the attempt.
     pub attempt: Option<String>,
     /// In the driver: where a commit that takes long says how far it is.
     #[serde(skip)]
     pub progress: CommitProgress,
+}
+
+impl WriteRun {
+    /// Fails in a task whose files would stay on its own disk. Another host may do better.
+    pub(super) async fn check_mount(&self, runtime: &RuntimeEnv) -> Result<()> {
+        if let Some(directory) = &self.directory {
+            directory::check_prepared(runtime, directory).await?;
+        }
+        let Some(landmark) = &self.landmark else { return Ok(()) };
+        match tokio::fs::metadata(landmark).await {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => exec_err!(
+                "{} is there for the driver, but not on this worker: {error}\nhint: driver and workers need a shared mount or an object store",
+                landmark.display()
+            ),
+            _ => Ok(()),
+        }
+    }
 }
 
 impl CommitProtocol {
@@ -80,7 +105,10 @@ impl CommitProtocol {
             }
             Self::Committer(_) | Self::ByWriter => None,
         };
-        Ok(WriteRun { id, directory, attempt: None, progress: CommitProgress::default() })
+        let shared = self.committer().and_then(|committer| committer.shared_directory());
+        let landmark =
+            shared.and_then(|shared| shared.ancestors().find(|path| path.is_dir()).map(PathBuf::from));
+        Ok(WriteRun { id, directory, landmark, attempt: None, progress: CommitProgress::default() })
     }
 
     pub fn check(&self) -> Option<&Arc<dyn CommitCheck>> {

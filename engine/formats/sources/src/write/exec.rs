@@ -204,9 +204,7 @@ impl ExecutionPlan for WriteExec {
         let ordering = self.input.output_ordering().filter(|_| self.is_sorted).cloned();
         let (attempt, writer) = (Attempt { run, partition, partitions, ordering }, Arc::clone(&self.writer));
         let message = async move {
-            if let Some(directory) = &attempt.run.directory {
-                directory::check_prepared(&context.runtime_env(), directory).await?;
-            }
+            attempt.run.check_mount(&context.runtime_env()).await?;
             let written = writer.write(&attempt, rows, &context).await;
             if written.is_err() {
                 // The application may end as soon as it has the error.

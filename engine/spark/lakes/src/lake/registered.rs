@@ -253,4 +253,8 @@ impl Committer for LakeCommitter {
     async fn abort(&self, run: &WriteRun, runtime: &RuntimeEnv) {
         self.written.abort(run, runtime).await;
     }
+
+    fn shared_directory(&self) -> Option<std::path::PathBuf> {
+        self.written.shared_directory()
+    }
 }

@@ -26,6 +26,7 @@ use firesteel_spark_files::write::{Codec, OldValues, with_names};
 use firesteel_spark_functions::arrow_type;
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use serde::de::DeserializeOwned;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The column that says what has happened to a row of a change feed.
@@ -110,6 +111,11 @@ impl<F: Clone + std::fmt::Debug + DeserializeOwned + Send + 'static> Committer f
                     .collect(),
             )
             .await;
+    }
+
+    fn shared_directory(&self) -> Option<PathBuf> {
+        let location = Location::parse(&self.directory).ok().filter(Location::is_local)?;
+        Some(PathBuf::from(format!("/{}", location.path)))
     }
 }
 
