@@ -25,6 +25,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use url::Url;
 
+const WARMED_FILES_MAX: usize = 10_000;
+
 #[derive(Debug)]
 pub(super) struct FileTables;
 
@@ -126,8 +128,9 @@ impl FileTables {
         };
         let table = FileTable::new(place, format, file_schema, statement.order_exprs.clone(), declared);
         table.check_order()?;
-        // What this reads of the files is remembered for the first query.
+        // What this reads of the files is remembered for the first query, unless they are too many for the caches.
         if !is_text(&table.format)
+            && members.files.len() <= WARMED_FILES_MAX
             && let Err(error) = table.scan(session, None, &[], None).await
         {
             tracing::debug!("{}: {error}", statement.name);
