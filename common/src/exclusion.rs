@@ -13,10 +13,12 @@ pub enum ExclusionReason {
     Slow,
     Stuck,
     FailsTasks,
+    NoAnswer,
 }
 
 impl ExclusionReason {
-    pub const ALL: [Self; 5] = [Self::PortClosed, Self::CutOff, Self::Slow, Self::Stuck, Self::FailsTasks];
+    pub const ALL: [Self; 6] =
+        [Self::PortClosed, Self::CutOff, Self::Slow, Self::Stuck, Self::FailsTasks, Self::NoAnswer];
 
     /// For messages between processes, JSON and metrics.
     pub fn code(self) -> &'static str {
@@ -26,6 +28,7 @@ impl ExclusionReason {
             Self::Slow => "slow",
             Self::Stuck => "stuck",
             Self::FailsTasks => "fails_tasks",
+            Self::NoAnswer => "no_answer",
         }
     }
 
@@ -41,6 +44,7 @@ impl ExclusionReason {
             Self::Slow => "it is far slower than the other hosts",
             Self::Stuck => "a disk or a mount there does not answer",
             Self::FailsTasks => "tasks fail there that succeed on other hosts",
+            Self::NoAnswer => "its executors do not answer the driver",
         }
     }
 
@@ -51,6 +55,9 @@ impl ExclusionReason {
             Self::Slow => "look at that host's load, swapping and network link",
             Self::Stuck => "look at that host's disks and mounts",
             Self::FailsTasks => "the failed attempts on the application's page say what that host lacks",
+            Self::NoAnswer => {
+                "drivers must reach executors on any port: look at its worker's --host and at firewalls"
+            }
         }
     }
 

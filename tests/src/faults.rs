@@ -1,6 +1,6 @@
 //! What may happen to one of four hosts while a query runs. The tests and `bench wide-cluster` run the same list.
 
-use crate::cluster::{Run, Started};
+use crate::cluster::{Daemon, Run, Started};
 use crate::hold;
 use crate::hosts::Hosts;
 use crate::procs::wait_for;
@@ -24,8 +24,8 @@ const LIMIT: Duration = Duration::from_secs(90);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Moment {
     BeforeExecutors,
-    /// The same, and the rows are first copied into the directory `output`.
-    BeforeWrite,
+    /// The same, and the rows are first copied into the directory `output`, in this format.
+    BeforeWrite(&'static str),
     /// Every host has a task of a grouping's first stage.
     DuringScan,
     /// Every host has a part of a cached table, which a grouping is about to read.
@@ -39,6 +39,7 @@ pub struct Fault {
     pub name: &'static str,
     mode: &'static str,
     moment: Moment,
+    executors: usize,
     strike: fn(&Hosts, usize),
     /// `None` if the masters notice the fault themselves, or it passes.
     pub exclusion: Option<ExclusionReason>,
@@ -51,13 +52,18 @@ const fn fault(
     strike: fn(&Hosts, usize),
     exclusion: Option<ExclusionReason>,
 ) -> Fault {
-    Fault { name, mode, moment, strike, exclusion }
+    Fault { name, mode, moment, executors: HOSTS, strike, exclusion }
+}
+
+/// The application has a single executor, on the host that ails.
+const fn alone(fault: Fault) -> Fault {
+    Fault { executors: 1, ..fault }
 }
 
 /// What the times of the others are compared with.
 pub const NO_FAULT: Fault = fault("nothing", "auto", Moment::DuringScan, |_, _| {}, None);
 
-pub const FAULTS: [Fault; 24] = {
+pub const FAULTS: [Fault; 35] = {
     use Moment::{AfterCaching, AfterSpilling, BeforeExecutors, BeforeWrite, DuringScan};
     [
         fault("closed port", "staged", DuringScan, Hosts::close_worker_port, Some(PortClosed)),
@@ -84,7 +90,7 @@ pub const FAULTS: [Fault; 24] = {
         ),
         fault("narrow link", "auto", DuringScan, Hosts::narrow_link, Some(Slow)),
         fault("stale mount", "auto", BeforeExecutors, Hosts::make_table_stale, Some(FailsTasks)),
-        fault("output not mounted", "auto", BeforeWrite, Hosts::hide_output, Some(FailsTasks)),
+        fault("output not mounted", "auto", BeforeWrite("PARQUET"), Hosts::hide_output, Some(FailsTasks)),
         fault("hung mount, staged", "staged", BeforeExecutors, Hosts::hang_table, Some(Stuck)),
         fault(
             "cut from peers, pipelined",
@@ -96,6 +102,23 @@ pub const FAULTS: [Fault; 24] = {
         fault("closed port, cached rows, staged", "staged", AfterCaching, Hosts::close_worker_port, None),
         fault("starved, pipelined", "pipelined", DuringScan, Hosts::starve, Some(Slow)),
         fault("cut from peers, staged", "staged", DuringScan, Hosts::cut_from_other_workers, Some(CutOff)),
+        fault("throttled", "auto", DuringScan, Hosts::throttle, Some(Slow)),
+        fault("starved daemon", "staged", DuringScan, Hosts::starve_worker, Some(Slow)),
+        fault("missing mount, pipelined", "pipelined", BeforeExecutors, Hosts::hide_table, Some(FailsTasks)),
+        fault("output not mounted, Delta", "auto", BeforeWrite("DELTA"), Hosts::hide_output, None),
+        fault("output read-only", "auto", BeforeWrite("PARQUET"), Hosts::protect_output, Some(FailsTasks)),
+        alone(fault(
+            "only host, missing mount",
+            "auto",
+            BeforeExecutors,
+            Hosts::hide_table,
+            Some(FailsTasks),
+        )),
+        alone(fault("only host, hung mount", "auto", BeforeExecutors, Hosts::hang_table, Some(Stuck))),
+        alone(fault("only host, starved", "auto", DuringScan, Hosts::starve, Some(Slow))),
+        alone(fault("only host, throttled", "staged", DuringScan, Hosts::throttle, Some(Slow))),
+        alone(fault("only host, closed port", "staged", DuringScan, Hosts::close_worker_port, None)),
+        alone(fault("only host, executor's port closed", "auto", DuringScan, Hosts::close_executors, None)),
     ]
 };
 
@@ -110,6 +133,7 @@ pub struct Trial {
     /// From the moment at which all executors ran.
     pub time: Duration,
     expected: String,
+    pub ailing: usize,
     /// How notices name the ailing host.
     host: String,
 }
@@ -142,9 +166,9 @@ impl Fault {
             Moment::BeforeExecutors | Moment::DuringScan => {
                 (grouping(&format!("t WHERE test_hold(k, 1, '{signals}') >= 0")), groups)
             }
-            Moment::BeforeWrite => {
-                let copy = format!("'{}/rows/'", output.display());
-                (format!("COPY t TO {copy} STORED AS PARQUET; {}", grouping(&copy)), groups)
+            Moment::BeforeWrite(format) => {
+                let copy = format!("'{}/mounted/rows/'", output.display());
+                (format!("COPY t TO {copy} STORED AS {format}; {}", grouping(&copy)), groups)
             }
             Moment::AfterCaching => {
                 let pause = format!("SELECT test_hold(k, 1, '{signals}') AS k FROM (VALUES (1)) AS one(k);");
@@ -162,9 +186,10 @@ impl Fault {
         }
     }
 
-    /// Runs a script with these further flags, while the fault strikes the host `ailing`.
+    /// Runs a script with these further flags, while the fault strikes the host `ailing`, or that of the only executor.
     pub fn strike_query(&self, hosts: &Hosts, ailing: usize, flags: &[&str]) -> Trial {
         let cluster = &hosts.cluster;
+        let ailing = if self.executors == 1 { first_choice(hosts) } else { ailing };
         let signals = hold::signals(cluster, "signals");
         let start = hold::signals(cluster, "start");
         let table = hosts.sparse_table(ROWS, FILES, FILE_BYTES);
@@ -173,12 +198,12 @@ impl Fault {
         let (query, expected) = self.query(&signals, &cluster.dir().join("output"));
 
         let mut submit = cluster.submit(["-o", "csv", "--conf=firesteel.test.functions=true"]);
-        submit.arg(format!("--num-executors={HOSTS}"));
+        submit.arg(format!("--num-executors={}", self.executors));
         submit.arg(format!("--conf=firesteel.execution.mode={}", self.mode));
         if self.moment == Moment::AfterSpilling {
             submit.args(["--executor-memory=256m", "--conf=firesteel.executor.memoryFraction=0.03"]);
         }
-        let is_early = matches!(self.moment, Moment::BeforeExecutors | Moment::BeforeWrite);
+        let is_early = matches!(self.moment, Moment::BeforeExecutors | Moment::BeforeWrite(_));
         if is_early {
             (self.strike)(hosts, ailing);
         }
@@ -189,12 +214,12 @@ impl Fault {
         wait_for("all executors", LIMIT, || {
             let status = named_application(cluster, SCRIPT);
             let running = items(&status, "executors").filter(|executor| executor["state"] == "RUNNING");
-            if running.count() == HOSTS { Ok(()) } else { Err(status.to_string()) }
+            if running.count() == self.executors { Ok(()) } else { Err(status.to_string()) }
         });
         let began = Instant::now();
         hold::go(&start);
         if !is_early {
-            hold::wait(cluster, &signals, if self.moment == Moment::DuringScan { HOSTS } else { 1 });
+            hold::wait(cluster, &signals, if self.moment == Moment::DuringScan { self.executors } else { 1 });
             (self.strike)(hosts, ailing);
         }
         if self.exclusion == Some(Slow) {
@@ -208,6 +233,23 @@ impl Fault {
 
         let run = submitted.finish();
         let host = format!("host {} ", cluster.lab().address(ailing));
-        Trial { run, time: began.elapsed(), expected, host }
+        Trial { run, time: began.elapsed(), expected, ailing, host }
     }
+}
+
+/// The host on which the masters put the only executor of an idle cluster.
+fn first_choice(hosts: &Hosts) -> usize {
+    const PROBE: &str = "probe.sql";
+    let cluster = &hosts.cluster;
+    let script = cluster.script(PROBE, "CACHE TABLE one AS SELECT * FROM range(1);");
+    let run = Started::of(cluster.submit(["--num-executors=1"]).arg(script)).finish();
+    assert_eq!(run.code, 0, "{}", run.stderr);
+
+    wait_for("the end of the executor", LIMIT, || {
+        let status = named_application(cluster, PROBE);
+        let ended = items(&status, "executors").find(|executor| executor["state"] != "RUNNING");
+        let is_its =
+            |worker: &Daemon| ended.is_some_and(|ended| ended["worker"] == worker.ready["worker_id"]);
+        cluster.workers.iter().position(is_its).ok_or(status.to_string())
+    })
 }

@@ -146,26 +146,27 @@ impl Hosts {
         assert!(flip_a_bit_of_each(files) > 0, "nothing has been spilled");
     }
 
-    /// Its executors run for 3 ms in each second, as long as they live.
-    pub fn starve(&self, host: usize) {
+    fn executors(&self, host: usize) -> Vec<i32> {
         let family = self.processes(host);
         let executors = self.cluster.engines("executor").into_iter().map(|executor| executor.pid);
         let own = Vec::from_iter(executors.filter(|pid| family.contains(pid)));
         assert!(!own.is_empty(), "no executor runs on host {host}");
+        own
+    }
 
-        let signal = move |signal| {
-            let living = Vec::from_iter(own.iter().filter(|pid| procs::state(**pid).is_some()));
-            living.iter().for_each(|pid| procs::kill(**pid, signal));
-            !living.is_empty()
-        };
-        signal(Signal::STOP);
-        std::thread::spawn(move || {
-            while signal(Signal::STOP) {
-                std::thread::sleep(Duration::from_millis(997));
-                signal(Signal::CONT);
-                std::thread::sleep(Duration::from_millis(3));
-            }
-        });
+    pub fn starve(&self, host: usize) {
+        ration(self.executors(host), Duration::from_secs(1));
+    }
+
+    /// Its executors still answer at once.
+    pub fn throttle(&self, host: usize) {
+        ration(self.executors(host), Duration::from_millis(100));
+    }
+
+    pub fn starve_worker(&self, host: usize) {
+        let worker = self.cluster.workers[host].pid();
+        self.frozen.borrow_mut().push(worker);
+        ration(vec![worker], Duration::from_secs(1));
     }
 
     /// Executors that start there from now on find the directory of the table `t` empty.
@@ -187,10 +188,27 @@ impl Hosts {
     /// For executors that start there from now on, the directory `output` is one of their own.
     pub fn hide_output(&self, host: usize) {
         let [output, own] = ["output", "instead-of-output"].map(|name| self.cluster.dir().join(name));
-        for directory in [&output, &own] {
-            std::fs::create_dir(directory).expect("a new directory");
+        for directory in [&output.join("mounted"), &own] {
+            std::fs::create_dir_all(directory).expect("a new directory");
         }
         self.mount(host, &["--bind".as_ref(), &own, &output]);
+    }
+
+    /// For executors that start there from now on, the directory `output` is read-only.
+    pub fn protect_output(&self, host: usize) {
+        let output = self.cluster.dir().join("output");
+        std::fs::create_dir(&output).expect("a new directory");
+        self.mount(host, &["--bind".as_ref(), "-oro".as_ref(), &output, &output]);
+    }
+
+    /// Of the ports that it has now, only that of the worker answers anybody.
+    pub fn close_executors(&self, host: usize) {
+        let worker = self.cluster.workers[host].ready["port"].as_u64().expect("a port");
+        let lab = self.cluster.lab();
+        lab.ports(host)
+            .into_iter()
+            .filter(|port| *port != worker)
+            .for_each(|port| lab.close_port(host, port));
     }
 
     /// Of its ports, other workers' hosts reach only that of the worker.
@@ -226,6 +244,24 @@ impl Hosts {
         let lab = self.cluster.lab();
         (0..lab.nodes()).filter(|other| *other != host).for_each(|other| lab.cut(host, other));
     }
+}
+
+/// The processes run for 3 ms in each period, as long as they live.
+fn ration(processes: Vec<i32>, period: Duration) {
+    const RATION: Duration = Duration::from_millis(3);
+    let signal = move |signal| {
+        let living = Vec::from_iter(processes.iter().filter(|pid| procs::state(**pid).is_some()));
+        living.iter().for_each(|pid| procs::kill(**pid, signal));
+        !living.is_empty()
+    };
+    signal(Signal::STOP);
+    std::thread::spawn(move || {
+        while signal(Signal::STOP) {
+            std::thread::sleep(period - RATION);
+            signal(Signal::CONT);
+            std::thread::sleep(RATION);
+        }
+    });
 }
 
 /// Runs a statement that has to succeed, without a cluster.

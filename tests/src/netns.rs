@@ -113,14 +113,20 @@ impl Lab {
         ip(&format!("-n {} rule add sport {port} blackhole", self.node(node))).expect("close");
     }
 
+    /// Those on which something listens.
+    pub fn ports(&self, node: usize) -> Vec<u64> {
+        let listening = Command::new("ip")
+            .args(["netns", "exec", &self.node(node), "ss", "-Hltn"])
+            .output()
+            .expect("ss runs");
+        let port = |line: &str| line.split_whitespace().nth(3)?.rsplit(':').next()?.parse().ok();
+        String::from_utf8_lossy(&listening.stdout).lines().filter_map(port).collect()
+    }
+
     /// Of the node's ports, only this one answers the other nodes. It still dials them.
     pub fn open_only_to_nodes(&self, node: usize, port: u64) {
         let name = self.node(node);
-        let listening =
-            Command::new("ip").args(["netns", "exec", &name, "ss", "-Hltn"]).output().expect("ss runs");
-        for line in String::from_utf8_lossy(&listening.stdout).lines() {
-            let own = line.split_whitespace().nth(3).and_then(|address| address.rsplit(':').next());
-            let Some(own) = own.filter(|own| *own != port.to_string()) else { continue };
+        for own in self.ports(node).into_iter().filter(|own| *own != port) {
             for other in (0..self.nodes).filter(|other| *other != node) {
                 ip(&format!("-n {name} rule add to {} sport {own} blackhole", self.address(other)))
                     .expect("close");

@@ -1,6 +1,8 @@
 use firesteel_common::exclusion::ExclusionReason;
 use firesteel_common::{ExecutorState, Resources};
-use firesteel_engine::driver::fleet::{Executor, Fleet, LOOK_AGAIN, Readiness, STRAGGLER_PATIENCE};
+use firesteel_engine::driver::fleet::{
+    Executor, Fleet, LOOK_AGAIN, MOVE_PATIENCE, Readiness, STRAGGLER_PATIENCE,
+};
 use firesteel_engine::version::BUILD;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -213,4 +215,42 @@ fn an_excluded_worker_is_named_comes_back_and_is_never_the_last() {
     assert_eq!(f.exclude("w3", ExclusionReason::CutOff), None, "half of them stay");
     f.update(vec![on(1), on(2)], 4, String::new(), t);
     assert_eq!(running(&f), [1, 2]);
+}
+
+#[test]
+fn the_only_host_is_left_on_a_suspicion_and_taken_back_if_the_next_does_no_better() {
+    use ExclusionReason::Stuck;
+    let t = Instant::now();
+    let on =
+        |number: u32| Executor { worker: format!("w{number}"), ..executor(number, ExecutorState::Running) };
+    let mut f = fleet(t);
+    f.update(vec![on(0)], 1, String::new(), t);
+    assert_eq!(f.exclude("w0", Stuck), None, "there is no other host");
+
+    f.has_spare_host = true;
+    assert!(f.exclude("w0", Stuck).is_some());
+    f.update(vec![on(0)], 1, String::new(), t);
+    assert!(f.running().next().is_none());
+    assert!(f.notices(t)[0].contains("another host is tried"));
+
+    f.update(vec![on(1)], 1, String::new(), t);
+    for _ in 0..2 {
+        assert_eq!(f.exclude("w1", Stuck), None);
+        assert!(f.exclusions().is_empty());
+    }
+}
+
+#[test]
+fn an_application_goes_back_to_its_only_host_if_it_gets_no_other() {
+    let t = Instant::now();
+    let mut f = fleet(t);
+    f.has_spare_host = true;
+    f.update(vec![executor(0, ExecutorState::Running)], 1, String::new(), t);
+    f.lost(0, t);
+    let t = t + MOVE_PATIENCE;
+    assert!(f.suspect("w", ExclusionReason::NoAnswer).is_some());
+    f.release(&[0], t);
+
+    assert!(!f.readmit_if_lacking(t + MOVE_PATIENCE / 2));
+    assert!(f.readmit_if_lacking(t + MOVE_PATIENCE) && f.exclusions().is_empty());
 }

@@ -1,6 +1,8 @@
 //! What has become of map outputs that could not be read, and whose fault that is.
 
-use firesteel_engine::driver::jobs::{ABSENCE_MAX, Answers, Cut, HealthTracker, Trials, Verdict, judge};
+use firesteel_engine::driver::jobs::{
+    ABSENCE_MAX, Answers, Cut, HealthTracker, Trials, Verdict, are_exceptions, common_end, judge,
+};
 use firesteel_engine::driver::metering::lag::{Lags, SlowDisks, stuck_worker};
 use std::time::{Duration, Instant};
 
@@ -60,7 +62,7 @@ fn the_host_that_failures_have_in_common_is_blamed() {
 
 /// After how many rounds of a second who lags, if executors on the workers `a`, `b`, … answer after so many milliseconds.
 fn lagging(workers: &str, delays: impl Fn(u32) -> Vec<u64>) -> Option<(u32, String)> {
-    let mut lags = Lags::default();
+    let mut lags = Lags::of_answers();
     (1..200).find_map(|round| {
         let delays =
             Vec::from_iter(workers.split(' ').zip(delays(round).into_iter().map(Duration::from_millis)));
@@ -107,6 +109,7 @@ fn a_host_is_stuck_if_it_waits_for_a_file_system_and_most_others_do_not() {
     assert_eq!(stuck([0, 25, 0, 2]).as_deref(), Some("b"));
     assert_eq!(stuck([0, 19, 0, 0]), None);
     assert_eq!(stuck([18, 25, 16, 0]), None, "the file server is away");
+    assert_eq!(stuck_worker(&[("a", Duration::from_secs(20))]).as_deref(), Some("a"));
 }
 
 #[test]
@@ -133,4 +136,38 @@ fn a_host_is_slow_if_its_calls_to_a_file_system_take_seconds_again_and_again() {
         "all disks are busy"
     );
     assert_eq!(slow(|round| [0, round, 0]), None, "it is one call");
+}
+
+#[test]
+fn a_survey_blames_the_end_that_its_cuts_share() {
+    let blamed = |cuts: &[(&str, &str)]| {
+        let cuts = Vec::from_iter(
+            cuts.iter().map(|&(reader, source)| Cut { reader: reader.into(), source: source.into() }),
+        );
+        common_end(&cuts, Instant::now()).unwrap_or_default()
+    };
+    assert_eq!(blamed(&[("a", "b"), ("a", "c")]), "a");
+    assert_eq!(blamed(&[("a", "b"), ("c", "b")]), "b");
+    assert_eq!(blamed(&[("a", "b")]), "b");
+    assert_eq!(blamed(&[]), "");
+}
+
+#[test]
+fn hosts_that_cannot_write_are_only_at_fault_if_most_others_can() {
+    let are_at_fault = |failing: &str, all: &str| are_exceptions(failing.split(' '), all.split(' '));
+    assert!(are_at_fault("a a a", "a a a b c"));
+    assert!(!are_at_fault("a b", "a b c d"));
+    assert!(!are_at_fault("a", "a b b b"));
+}
+
+#[test]
+fn a_host_is_slow_that_gets_an_eighth_of_the_others_cpu() {
+    let slow = |millis: [u64; 3]| {
+        let mut lags = Lags::of_cpu_probes();
+        let probes = Vec::from_iter(["a", "b", "c"].into_iter().zip(millis.map(Duration::from_millis)));
+        (0..60).find_map(|_| lags.note(&probes, Duration::from_secs(1)))
+    };
+    assert_eq!(slow([10, 90, 11]).as_deref(), Some("b"));
+    assert_eq!(slow([10, 50, 11]), None);
+    assert_eq!(slow([80, 300, 100]), None);
 }

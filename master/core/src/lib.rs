@@ -80,7 +80,7 @@ pub use queues::QueueRefusal;
 pub use scheduler::{
     Account, Contention, Demand, ExecutorRange, Explanation, Ledger, Limit, MAX_GRANTS_PER_ROUND, NOTICE_MS,
     Obstacle, Preview, Reason, Reasons, Round, Shape, WHOLE_SHARE, is_preemptible, preview, schedule,
-    waiting,
+    spare_worker, waiting,
 };
 pub use standing::{Standing, StandingRefusal};
 pub use state::{

@@ -183,6 +183,7 @@ pub fn driver_update(cluster: &Cluster, state: &Arc<ClusterState>, id: &Applicat
         true => cluster.explanations(state).reasons().contention(id),
         false => firesteel_master_core::Contention::default(),
     };
+    let spare = firesteel_master_core::spare_worker(state, app);
     v1::DriverUpdate {
         is_idle_wanted: contention.is_idle_wanted,
         executor_share: contention.share,
@@ -192,6 +193,7 @@ pub fn driver_update(cluster: &Cluster, state: &Arc<ClusterState>, id: &Applicat
         stop,
         stop_reason,
         shuffle_hosts: shuffle_hosts(state, app),
+        spare_worker: spare.map(shuffle_host),
         elastic: state.feature_level() >= ELASTIC_LEVEL,
         ui_url: cluster.application_url(id),
         is_preemptible: firesteel_master_core::is_preemptible(state, app),
@@ -202,13 +204,13 @@ pub fn driver_update(cluster: &Cluster, state: &Arc<ClusterState>, id: &Applicat
 /// has kept its files.
 fn shuffle_hosts(state: &ClusterState, app: &Application) -> Vec<v1::ShuffleHost> {
     let alive = |id| state.worker(id).filter(|worker| worker.is_alive());
-    shuffle_workers(app)
-        .into_iter()
-        .filter_map(alive)
-        .map(|worker| v1::ShuffleHost {
-            worker_id: worker.id.to_string(),
-            address: channel::authority(&worker.host, worker.port),
-            is_draining: worker.draining,
-        })
-        .collect()
+    shuffle_workers(app).into_iter().filter_map(alive).map(shuffle_host).collect()
+}
+
+fn shuffle_host(worker: &Arc<firesteel_master_core::Worker>) -> v1::ShuffleHost {
+    v1::ShuffleHost {
+        worker_id: worker.id.to_string(),
+        address: channel::authority(&worker.host, worker.port),
+        is_draining: worker.draining,
+    }
 }

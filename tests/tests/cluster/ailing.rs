@@ -7,21 +7,20 @@ use firesteel_tests::faults::{FAULTS, HOSTS};
 use firesteel_tests::{Share, hold, pyspark};
 use std::time::Duration;
 
-/// A run takes a quarter of the faults.
+/// A run takes a sixth of the faults.
 fn faults_end_no_query(part: usize) {
     // Copies of slow tasks would hide a host that is stuck, and small outputs would cross no cut.
     let flags = ["--conf=firesteel.speculation=false", "--conf=firesteel.shuffle.inlineSize=0"];
-    for (index, fault) in Share::of(0, 4).split(part, 2).take(FAULTS).into_iter().enumerate() {
+    for (index, fault) in Share::of(0, 6).split(part, 2).take(FAULTS).into_iter().enumerate() {
         let Some(hosts) = hosts(HOSTS, 1) else { return };
-        let ailing = (part + index) % HOSTS;
-        let trial = fault.strike_query(&hosts, ailing, &flags);
+        let trial = fault.strike_query(&hosts, (part + index) % HOSTS, &flags);
         assert!(trial.is_right(), "{fault}: {}\n{}", trial.run.stdout, trial.run.stderr);
 
         let Some(reason) = fault.exclusion else { continue };
         let exclusions = trial.exclusions();
         let is_explained = exclusions.iter().all(|line| line.contains(reason.in_words()));
         assert!(!exclusions.is_empty() && is_explained, "{fault}: {}", trial.run.stderr);
-        assert_operators_see(&hosts.cluster, ailing, reason);
+        assert_operators_see(&hosts.cluster, trial.ailing, reason);
     }
 }
 

@@ -91,16 +91,16 @@ impl ApplicationChannels {
 
     /// On a new connection, and within [`ANSWER_TIMEOUT`]. Any answer will do.
     pub async fn worker_answers(&self, address: &str, application_id: String) -> bool {
-        let answer = async {
-            self.forget(address);
-            let channel = self.worker(address).await.ok()?;
-            let request = v1::DiscardRequest { application_id, ..Default::default() };
-            match ShuffleClient::new(channel).discard(request).await {
-                Ok(_) => Some(()),
-                Err(status) => (status.code() != tonic::Code::Unavailable).then_some(()),
-            }
-        };
-        matches!(tokio::time::timeout(ANSWER_TIMEOUT, answer).await, Ok(Some(())))
+        self.forget(address);
+        tokio::time::timeout(ANSWER_TIMEOUT, self.ping_worker(address, application_id)).await.unwrap_or(false)
+    }
+
+    /// As [`Self::worker_answers`], but over the connection that there is, and without a deadline.
+    pub async fn ping_worker(&self, address: &str, application_id: String) -> bool {
+        let Ok(channel) = self.worker(address).await else { return false };
+        let request = v1::DiscardRequest { application_id, ..Default::default() };
+        let answer = ShuffleClient::new(channel).discard(request).await;
+        !answer.is_err_and(|status| status.code() == tonic::Code::Unavailable)
     }
 
     async fn dial(&self, address: &str, tls: Option<&ClientTls>) -> Result<BoxCloneSyncChannel> {

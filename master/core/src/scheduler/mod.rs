@@ -30,6 +30,7 @@ mod queue;
 mod rooms;
 mod setbacks;
 mod sharing;
+mod spares;
 mod terms;
 mod why;
 
@@ -41,6 +42,7 @@ pub use preemption::{NOTICE_MS, is_preemptible};
 pub use preview::{Preview, preview};
 pub(crate) use setbacks::pending;
 pub use sharing::Contention;
+pub use spares::spare_worker;
 pub(crate) use why::first_line;
 pub use why::{Explanation, Obstacle, Reasons, waiting};
 

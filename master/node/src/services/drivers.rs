@@ -28,6 +28,8 @@ use v1::driver_message::Kind;
 const MAX_PROGRESS_BYTES: usize = 8 << 20;
 /// Why an application waits, and what an elastic one shall give back, depends on all others, so it is looked at by the clock.
 const REASON_LOOK: Duration = Duration::from_secs(1);
+/// Workers that come and go ring no bell for the applications that they could take.
+const SPARE_LOOK: Duration = Duration::from_secs(10);
 
 pub struct DriversService {
     cluster: Cluster,
@@ -316,7 +318,7 @@ async fn tell(
         }
         tokio::select! {
             changed = bell.changed() => changed.map_err(|_| stopping())?,
-            () = tokio::time::sleep(REASON_LOOK), if depends_on_others => {}
+            () = tokio::time::sleep(if depends_on_others { REASON_LOOK } else { SPARE_LOOK }) => {}
         }
     }
 }

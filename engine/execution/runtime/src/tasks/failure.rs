@@ -9,6 +9,7 @@ use firesteel_proto::v1::task_failure::Kind;
 use firesteel_sources::SourceError;
 use firesteel_sources::error::REFUSED;
 use firesteel_sources::files::error::PERMANENT;
+use firesteel_sources::files::pinned::CHANGED;
 use std::io;
 
 /// Types decide, never texts.
@@ -27,6 +28,13 @@ pub fn classify(error: &DataFusionError) -> TaskFailure {
         };
     }
     failure(kind(error), message)
+}
+
+/// Whether another host may have what a task has lacked: a mount, a right, a route or a Python module. Python's errors, and those that have
+/// come through other executors, are only text.
+pub fn may_be_of_one_host(message: &str) -> bool {
+    const SIGNS: [&str; 5] = ["(os error ", "[Errno ", "ModuleNotFoundError", "ImportError", CHANGED];
+    SIGNS.iter().any(|sign| message.contains(sign))
 }
 
 fn failure(kind: Kind, message: String) -> TaskFailure {

@@ -3,6 +3,7 @@
 use crate::cached::CachedReader;
 use crate::error_text::friendly;
 use crate::panics::{Since, lock};
+use crate::tasks::cpu_probe::CpuProbe;
 use crate::tasks::file_waits::FileWaits;
 use crate::tasks::runner::TaskRunner;
 use crate::transport::ANSWER_TIMEOUT;
@@ -23,11 +24,12 @@ pub struct TaskService {
     runner: Arc<TaskRunner>,
     cached: Arc<CachedReader>,
     file_waits: Mutex<FileWaits>,
+    cpu_probe: Mutex<CpuProbe>,
 }
 
 impl TaskService {
     pub fn new(runner: TaskRunner, cached: Arc<CachedReader>) -> Self {
-        Self { runner: Arc::new(runner), cached, file_waits: Mutex::default() }
+        Self { runner: Arc::new(runner), cached, file_waits: Mutex::default(), cpu_probe: Mutex::default() }
     }
 }
 
@@ -71,11 +73,13 @@ impl Tasks for TaskService {
         &self,
         request: Request<v1::MeasureRequest>,
     ) -> Result<Response<v1::MeasureResponse>, Status> {
-        let v1::MeasureRequest { query, known, is_last, padding, given_up_workers } = request.into_inner();
+        let v1::MeasureRequest { query, known, is_last, padding, given_up_workers, probes_cpu } =
+            request.into_inner();
         self.runner.reader.give_up(run_id(&query)?, given_up_workers.into_iter().collect());
         let tasks = self.runner.meters.measure(run_id(&query)?, &known.into_iter().collect(), is_last);
         let file_wait_ms = lock(&self.file_waits).longest().as_millis() as u64;
-        Ok(Response::new(v1::MeasureResponse { tasks, file_wait_ms, padding }))
+        let cpu_probe_us = if probes_cpu { lock(&self.cpu_probe).last().as_micros() as u64 } else { 0 };
+        Ok(Response::new(v1::MeasureResponse { tasks, file_wait_ms, padding, cpu_probe_us }))
     }
 
     async fn probe(&self, request: Request<v1::ProbeRequest>) -> Result<Response<v1::ProbeResponse>, Status> {

@@ -235,22 +235,22 @@ impl ClusterBackend {
         if choice.mode == Mode::Staged {
             return query.run_staged(&choice, Some(planned), Purpose::Deliver).await.map(drop);
         }
-        match query.run_pipelined(&choice, planned).await {
-            Err(RunError::DataFusion(error))
-                if settings.mode == Mode::Auto
-                    && !outputs.have_begun()
-                    && mode::stages_would_help(&error) =>
-            {
-                tracing::warn!(
-                    "the query has failed while all stages ran at once, so it runs stage by stage: {}",
-                    friendly(&error)
-                );
-                let choice = Choice::after_failure();
-                self.board.mode_chosen(job, choice.to_string());
-                query.run_staged(&choice, None, Purpose::Deliver).await.map(drop)
+        let outcome = query.run_pipelined(&choice, planned).await;
+        let Err(RunError::DataFusion(error)) = &outcome else { return outcome };
+        let choice = match settings.mode {
+            _ if outputs.have_begun() => return outcome,
+            Mode::Auto if mode::stages_would_help(error) => Choice::after_failure(),
+            Mode::Pipelined if settings.max_restarts > 0 && mode::may_be_lack_of_a_host(error) => {
+                Choice::to_find_a_host()
             }
-            outcome => outcome,
-        }
+            _ => return outcome,
+        };
+        tracing::warn!(
+            "the query has failed while all stages ran at once, so it runs stage by stage: {}",
+            friendly(error)
+        );
+        self.board.mode_chosen(job, choice.to_string());
+        query.run_staged(&choice, None, Purpose::Deliver).await.map(drop)
     }
 
     async fn deliver_after(

@@ -51,6 +51,9 @@ pub const STRAGGLER_PATIENCE: Duration = Duration::from_secs(3);
 const EXCLUSION_FIRST: Duration = Duration::from_secs(300);
 const EXCLUSION_MAX: Duration = Duration::from_secs(EXCLUSION_SECONDS_MAX as u64);
 
+/// An application that has left its only host goes back if it gets no executor elsewhere in this time.
+pub const MOVE_PATIENCE: Duration = Duration::from_secs(30);
+
 #[derive(Debug, Clone, Copy)]
 pub struct Exclusion {
     pub reason: ExclusionReason,
@@ -71,6 +74,12 @@ pub struct Fleet {
     excluded: BTreeMap<String, Exclusion>,
     /// For how long each worker was left out last.
     exclusion_times: BTreeMap<String, Duration>,
+    /// Workers that had all executors, and were left on a suspicion. Each reason moves the application once in an exclusion's time.
+    suspects: BTreeMap<ExclusionReason, String>,
+    /// The master knows another host that could take the executors.
+    pub has_spare_host: bool,
+    /// Since when executors are wanted, and none can be used.
+    lacking_since: Option<Instant>,
     had_executors: bool,
     /// Beyond the application's share: as if they had notice.
     pub surplus: BTreeSet<u32>,
@@ -95,6 +104,9 @@ impl Fleet {
             builds: BTreeMap::new(),
             excluded: BTreeMap::new(),
             exclusion_times: BTreeMap::new(),
+            suspects: BTreeMap::new(),
+            has_spare_host: false,
+            lacking_since: None,
             had_executors: false,
             surplus: BTreeSet::new(),
             released: BTreeSet::new(),
@@ -160,17 +172,59 @@ impl Fleet {
     }
 
     /// Returns for how long. `None` if fewer than half of the workers would be left: then the fault is hardly that of single hosts.
+    /// The only worker is treated as by [`Self::suspect`].
     pub fn exclude(&mut self, worker: &str, reason: ExclusionReason) -> Option<Duration> {
-        let others =
-            BTreeSet::from_iter(self.running().map(|e| e.worker.as_str()).filter(|own| *own != worker));
-        if self.excludes(worker) || others.len() <= self.excluded.len() {
+        if self.workers_beside(worker) <= self.excluded.len() {
+            return self.suspect(worker, reason);
+        }
+        (!self.excludes(worker)).then(|| self.leave_out(worker, reason))
+    }
+
+    /// Excludes a worker that has all executors, if there is a spare host. Only a trial there tells whether the host or the job is at
+    /// fault: if the same happens again, the first worker is taken back.
+    pub fn suspect(&mut self, worker: &str, reason: ExclusionReason) -> Option<Duration> {
+        if self.excludes(worker) {
             return None;
         }
+        if let Some(first) = self.suspects.get(&reason) {
+            self.excluded.remove(first);
+            return None;
+        }
+        if !self.has_spare_host || self.workers_beside(worker) > 0 {
+            return None;
+        }
+        self.suspects.insert(reason, worker.to_owned());
+        // Only from now on does the master look for another host.
+        self.lacking_since = None;
+        Some(self.leave_out(worker, reason))
+    }
+
+    fn workers_beside(&self, worker: &str) -> usize {
+        BTreeSet::from_iter(self.running().map(|e| e.worker.as_str()).filter(|own| *own != worker)).len()
+    }
+
+    fn leave_out(&mut self, worker: &str, reason: ExclusionReason) -> Duration {
         let last = self.exclusion_times.get(worker);
         let time = last.map_or(EXCLUSION_FIRST, |last| (*last * 2).min(EXCLUSION_MAX));
         self.exclusion_times.insert(worker.to_owned(), time);
         self.excluded.insert(worker.to_owned(), Exclusion { reason, time });
-        Some(time)
+        time
+    }
+
+    fn is_suspect(&self, worker: &str) -> bool {
+        self.suspects.values().any(|suspect| suspect == worker)
+    }
+
+    /// An ailing host is better than none. Returns whether exclusions have ended.
+    pub fn readmit_if_lacking(&mut self, now: Instant) -> bool {
+        let is_lacking = self.target > 0 && self.usable().next().is_none();
+        self.lacking_since = is_lacking.then(|| self.lacking_since.unwrap_or(now));
+
+        let is_moving = self.excluded.keys().any(|worker| self.is_suspect(worker));
+        let has_waited = |since| now.saturating_duration_since(since) >= MOVE_PATIENCE;
+        let is_due =
+            self.lacking_since.is_some_and(|since| has_waited(since) || (self.had_executors && !is_moving));
+        is_due && !std::mem::take(&mut self.excluded).is_empty()
     }
 
     pub fn excludes(&self, worker: &str) -> bool {
@@ -190,13 +244,11 @@ impl Fleet {
 
     pub fn readmit(&mut self, worker: &str) {
         self.excluded.remove(worker);
+        self.suspects.retain(|_, suspect| suspect != worker);
     }
 
     fn note_change(&mut self, before: usize, now: Instant) {
-        // An ailing host is better than none. An application that has given all executors back lacks none.
-        if self.had_executors && self.usable().next().is_none() {
-            self.excluded.clear();
-        }
+        self.readmit_if_lacking(now);
         let after = self.running().count();
         self.had_executors |= after > 0;
         if (before == 0) != (after == 0) {
@@ -359,8 +411,10 @@ impl Fleet {
         let excluded = self.excluded.iter().map(|(worker, Exclusion { reason, time })| {
             let host = self.executors.iter().find(|e| e.worker == *worker).map_or("", |e| &e.host);
             let minutes = time.as_secs() / 60;
+            let doubt =
+                if self.is_suspect(worker) { "another host is tried, because it may be that " } else { "" };
             format!(
-                "host {host} ({worker}) gets no tasks for {minutes} minutes: {}; {}",
+                "host {host} ({worker}) gets no tasks for {minutes} minutes: {doubt}{}; {}",
                 reason.in_words(),
                 reason.hint()
             )

@@ -36,6 +36,8 @@ pub struct MasterView {
     pub hosts: BTreeMap<String, String>,
     /// Those of them that wait to be vacated.
     pub draining: BTreeSet<String>,
+    /// While all executors are on one host: the address of a worker elsewhere that could take their place.
+    pub spare_worker: Option<String>,
     pub target: u32,
     /// The masters take executors back.
     pub is_elastic: bool,
@@ -310,6 +312,7 @@ fn read_update(update: v1::DriverUpdate) -> MasterView {
         executors: Some(executors),
         hosts,
         draining,
+        spare_worker: update.spare_worker.map(|worker| worker.address),
         target: update.executor_target,
         is_elastic: update.elastic,
         is_preemptible: update.is_preemptible,

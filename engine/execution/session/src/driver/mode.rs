@@ -13,7 +13,7 @@ use firesteel_runtime::error_text::KEPT_WAITING;
 use firesteel_runtime::plans::scan::{FILES_PER_TASK, file_count, files, split_scan};
 use firesteel_runtime::settings::Mode;
 use firesteel_runtime::shuffle::find_shuffle_error;
-use firesteel_runtime::tasks::classify;
+use firesteel_runtime::tasks::{classify, may_be_of_one_host};
 use firesteel_sources::SourceError;
 use std::fmt;
 use std::sync::Arc;
@@ -102,6 +102,11 @@ impl Choice {
     /// Of `auto`, for a query that needs less at once than it needed.
     pub fn after_failure() -> Self {
         Self::new(Mode::Staged, "auto: it has failed while all stages ran at once")
+    }
+
+    /// Of `pipelined`, where an error does not tell on which host it has begun.
+    pub fn to_find_a_host() -> Self {
+        Self::new(Mode::Staged, "it has failed again for what a single host may lack")
     }
 
     pub fn after_missing_measurements() -> Self {
@@ -313,6 +318,11 @@ pub fn stages_would_help(error: &DataFusionError) -> bool {
     let out_of_memory = matches!(error.find_root(), DataFusionError::ResourcesExhausted(_));
     let was_kept_waiting = error.to_string().contains(KEPT_WAITING);
     find_shuffle_error(error).is_none() && (out_of_memory || was_kept_waiting || is_retryable(error))
+}
+
+/// Whether it may pass on other hosts than the one where it has failed.
+pub fn may_be_lack_of_a_host(error: &DataFusionError) -> bool {
+    is_retryable(error) && may_be_of_one_host(&error.to_string())
 }
 
 /// Whether a pipelined query may have failed because one host has not reached another.

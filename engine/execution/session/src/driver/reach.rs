@@ -10,9 +10,12 @@ use datafusion_distributed::grpc::create_worker_client;
 use firesteel_common::exclusion::ExclusionReason;
 use firesteel_runtime::transport::{ANSWER_TIMEOUT, ApplicationChannels};
 use futures::future::join_all;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, watch};
+
+/// A host is excluded whose executors are silent for so long, while another host answers.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// Cloning shares it.
 #[derive(Clone)]
@@ -80,7 +83,9 @@ impl Reach {
 
     pub fn apply(&self, news: MasterView) {
         if let Some(executors) = news.executors {
-            self.fleet().update(executors, news.target, news.waiting_reason, Instant::now());
+            let mut fleet = self.fleet();
+            fleet.has_spare_host = news.spare_worker.is_some();
+            fleet.update(executors, news.target, news.waiting_reason, Instant::now());
         }
     }
 
@@ -128,7 +133,7 @@ impl Reach {
 
     /// It does not answer, so it is not used until it does.
     pub fn lost(&self, executor: &Executor) {
-        let (number, address) = (executor.number, executor.address.clone());
+        let Executor { number, address, worker, .. } = executor.clone();
         if !self.fleet().lost(number, Instant::now()) {
             return;
         }
@@ -137,6 +142,7 @@ impl Reach {
         // The application may end meanwhile.
         let shared = Arc::downgrade(&self.0);
         tokio::spawn(async move {
+            let mut silent_since = Instant::now();
             loop {
                 tokio::time::sleep(LOOK_AGAIN).await;
                 let Some(reach) = shared.upgrade().map(Self).filter(|reach| reach.fleet().misses(number))
@@ -149,26 +155,53 @@ impl Reach {
                     reach.fleet().found(number, Instant::now());
                     return reach.0.changed.notify_one();
                 }
+                if !reach.is_only_silent_one(&worker).await {
+                    silent_since = Instant::now();
+                } else if silent_since.elapsed() >= SILENCE_MAX {
+                    reach.exclude(&worker, ExclusionReason::NoAnswer);
+                }
             }
         });
     }
 
+    /// Whether none of the worker's executors is in reach, while another host is. If none is, the driver's own network is away.
+    async fn is_only_silent_one(&self, worker: &str) -> bool {
+        let running = self.running();
+        if running.iter().any(|executor| executor.worker == worker) {
+            return false;
+        }
+        let spare = self.0.view.borrow().spare_worker.clone();
+        match (running.first(), spare) {
+            (Some(other), _) => self.build_of(&other.address).await.is_some(),
+            (None, Some(spare)) => self.0.channels.worker_answers(&spare, String::new()).await,
+            (None, None) => false,
+        }
+    }
+
     /// The worker's executors get no tasks for a while; `false` if the application cannot do without them.
     pub fn exclude(&self, worker: &str, reason: ExclusionReason) -> bool {
-        let Some(time) = self.fleet().exclude(worker, reason) else { return false };
-        tracing::warn!("worker {worker} is excluded for {} s: {}", time.as_secs(), reason.in_words());
-        self.report();
-        self.0.changed.notify_one();
+        self.leave_out(worker, reason, Fleet::exclude)
+    }
 
-        let shared = Arc::downgrade(&self.0);
-        let worker = worker.to_owned();
-        tokio::spawn(async move {
-            tokio::time::sleep(time).await;
-            if let Some(reach) = shared.upgrade().map(Self) {
-                reach.fleet().readmit(&worker);
-                reach.0.changed.notify_one();
-            }
-        });
+    /// See [`Fleet::suspect`].
+    pub fn suspect(&self, worker: &str, reason: ExclusionReason) -> bool {
+        self.leave_out(worker, reason, Fleet::suspect)
+    }
+
+    fn leave_out(&self, worker: &str, reason: ExclusionReason, decide: Decision) -> bool {
+        let mut fleet = self.fleet();
+        let before = fleet.exclusions().len();
+        let time = decide(&mut fleet, worker, reason);
+        let has_changed = fleet.exclusions().len() != before;
+        drop(fleet);
+        if has_changed {
+            self.report();
+            self.0.changed.notify_one();
+        }
+
+        let Some(time) = time else { return false };
+        tracing::warn!("worker {worker} is excluded for {} s: {}", time.as_secs(), reason.in_words());
+        tokio::spawn(readmit_after(time, worker.to_owned(), Arc::downgrade(&self.0)));
         true
     }
 
@@ -235,6 +268,26 @@ impl Reach {
             self.lost(executor);
         }
         dead.len()
+    }
+}
+
+/// Whether a worker is left out, and for how long.
+type Decision = fn(&mut Fleet, &str, ExclusionReason) -> Option<Duration>;
+
+/// Or sooner, if the application gets no executors elsewhere.
+async fn readmit_after(time: Duration, worker: String, shared: Weak<Shared>) {
+    let end = Instant::now() + time;
+    loop {
+        tokio::time::sleep(LOOK_AGAIN).await;
+        let Some(reach) = shared.upgrade().map(Reach) else { return };
+        let now = Instant::now();
+        if now >= end {
+            reach.fleet().readmit(&worker);
+            return reach.0.changed.notify_one();
+        }
+        if reach.fleet().readmit_if_lacking(now) {
+            reach.0.changed.notify_one();
+        }
     }
 }
 

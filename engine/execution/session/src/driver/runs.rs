@@ -112,7 +112,8 @@ impl Query<'_> {
             let is_retryable = self.settings.mode == Mode::Pipelined
                 && !self.outputs.have_begun()
                 && restarts < self.settings.max_restarts
-                && mode::is_retryable(cause);
+                && mode::is_retryable(cause)
+                && !(restarts > 0 && mode::may_be_lack_of_a_host(cause));
             if dead == 0 && !call_broke && !is_retryable {
                 return Err(error);
             }

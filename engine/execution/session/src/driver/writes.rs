@@ -2,6 +2,7 @@
 //! driver may not see them. In an object store it is the driver.
 
 use crate::driver::fleet::{Executor, LOOK_AGAIN};
+use crate::driver::jobs::are_exceptions;
 use crate::driver::metering::lag::FILE_WAIT_MAX;
 use crate::driver::reach::Reach;
 use crate::error::RunError;
@@ -15,7 +16,6 @@ use firesteel_runtime::transport::ApplicationChannels;
 use firesteel_sources::codec::to_json;
 use firesteel_sources::directory::{self, Directory};
 use futures::future::join_all;
-use std::collections::BTreeSet;
 use std::error::Error;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -292,10 +292,12 @@ impl ExecutorSteps {
 
     /// If most hosts share the directory, the others lack a mount. Otherwise the statement is at fault.
     fn exclude_few(&self, failures: &[(&Executor, WriteError)], executors: &[Executor]) -> bool {
-        let all = BTreeSet::from_iter(executors.iter().map(|executor| &executor.host));
-        let failing = BTreeSet::from_iter(failures.iter().map(|(executor, _)| &executor.host));
+        let failing = failures.iter().map(|(executor, _)| executor.host.as_str());
+        if !are_exceptions(failing, executors.iter().map(|executor| executor.host.as_str())) {
+            return false;
+        }
         let mut has_excluded = false;
-        for (executor, error) in failures.iter().filter(|_| 2 * failing.len() < all.len()) {
+        for (executor, error) in failures {
             tracing::warn!("{} cannot take part in a write: {error}", described(executor));
             has_excluded |= self.reach.exclude(&executor.worker, ExclusionReason::FailsTasks);
         }

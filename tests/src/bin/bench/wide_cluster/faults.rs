@@ -21,7 +21,7 @@ pub fn run(args: &Args) {
         let name = fault.name;
         let seconds = longest.as_secs_f64();
         println!(
-            "  {name:<30} {right} of {rounds} right, at most {seconds:.0} s more; {named} with an exclusion"
+            "  {name:<34} {right} of {rounds} right, at most {seconds:.0} s more; {named} with an exclusion"
         );
         for trial in trials.iter().filter(|trial| !trial.is_right()) {
             println!("{}{}", trial.run.stdout, trial.run.stderr);

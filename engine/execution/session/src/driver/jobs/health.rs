@@ -33,6 +33,21 @@ impl Trials {
     }
 }
 
+/// The worker to blame for cuts that were all found at once. Of a single pair either end will do.
+pub fn common_end(cuts: &[Cut], now: Instant) -> Option<String> {
+    let mut health = HealthTracker::default();
+    let blamed = cuts.iter().find_map(|cut| health.note(cut, now));
+    blamed.or_else(|| Some(cuts.first()?.source.clone()))
+}
+
+/// Whether the hosts that cannot do something lack what most others have. If not, the statement is at fault.
+pub fn are_exceptions<'a>(
+    failing: impl Iterator<Item = &'a str>,
+    all: impl Iterator<Item = &'a str>,
+) -> bool {
+    2 * BTreeSet::from_iter(failing).len() < BTreeSet::from_iter(all).len()
+}
+
 #[derive(Debug, Clone, Copy)]
 struct Failures {
     count: u32,

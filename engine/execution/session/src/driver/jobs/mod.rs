@@ -21,7 +21,7 @@ mod survey;
 pub(super) use attempts::{Order, Outcome, run as run_attempt};
 pub use effects::Effects;
 pub use graph::{Graph, GraphStage, graph, near};
-pub use health::{Cut, HealthTracker, Trials};
+pub use health::{Cut, HealthTracker, Trials, are_exceptions, common_end};
 pub use hosts::{ABSENCE_MAX, Answers, Verdict, judge};
 pub(super) use query::Fragment;
 pub use query::{KeptOutput, Purpose, StagedQuery, VirtualUrls};

@@ -4,7 +4,7 @@
 
 use crate::driver::cluster::ClusterBackend;
 use crate::driver::fleet::Executor;
-use crate::driver::jobs::health::{Cut, HealthTracker};
+use crate::driver::jobs::health::{Cut, common_end};
 use crate::driver::jobs::hosts::{self, Route, Verdict};
 use firesteel_common::exclusion::ExclusionReason;
 use futures::future::join_all;
@@ -46,12 +46,8 @@ pub async fn exclude_unreachable(cluster: &ClusterBackend, executors: &[Executor
     }
 
     let cuts = hosts::cut_routes(&cluster.channels, routes(&answering)).await;
-    let mut health = HealthTracker::default();
-    let now = Instant::now();
-    let blamed = cuts.iter().find_map(|cut| health.note(cut, now));
-    // Of a single pair either end will do.
-    if let Some(worker) = blamed.as_ref().or(cuts.first().map(|cut| &cut.source)) {
-        cluster.reach.exclude(worker, ExclusionReason::CutOff);
+    if let Some(worker) = common_end(&cuts, Instant::now()) {
+        cluster.reach.exclude(&worker, ExclusionReason::CutOff);
     }
 }
 

@@ -1,4 +1,4 @@
-//! Finds a host that is far slower than the others by how long its executors take to tell their measurements, and one with a
+//! Finds a host that is far slower than the others by how long its processes take to answer and to get CPU time, and one with a
 //! slow or hung mount. Pure.
 //!
 //! The thread of an executor's connections answers, whatever its operators do. So a task that is merely long, or has a hot key, does
@@ -16,13 +16,26 @@ const LAG_MAX: Duration = Duration::from_secs(15);
 /// A disk that is merely busy answers a single call sooner.
 pub const FILE_WAIT_MAX: Duration = Duration::from_secs(20);
 
-#[derive(Debug, Default)]
+/// A host that gets less of a CPU than this part of what the others get would hold a short query up for minutes.
+const CPU_SHARE_FACTOR: u32 = 8;
+
+#[derive(Debug)]
 pub struct Lags {
+    late_min: Duration,
+    late_factor: u32,
     /// By worker: for how long it has been late, less the time since for which it has not.
     by_worker: BTreeMap<String, Duration>,
 }
 
 impl Lags {
+    pub fn of_answers() -> Self {
+        Self { late_min: LATE_MIN, late_factor: LATE_FACTOR, by_worker: BTreeMap::new() }
+    }
+
+    pub fn of_cpu_probes() -> Self {
+        Self { late_min: Duration::ZERO, late_factor: CPU_SHARE_FACTOR, by_worker: BTreeMap::new() }
+    }
+
     /// `delays` has the worker of each executor that was asked; `round` is the time since the last call. Returns a worker that lags.
     pub fn note(&mut self, delays: &[(&str, Duration)], round: Duration) -> Option<String> {
         let mut quickest = BTreeMap::<&str, Duration>::new();
@@ -35,7 +48,7 @@ impl Lags {
 
         for (worker, delay) in quickest {
             let lag = self.by_worker.entry(worker.to_owned()).or_default();
-            let is_late = delay >= LATE_MIN.max(usual * LATE_FACTOR);
+            let is_late = delay >= self.late_min.max(usual * self.late_factor);
             *lag = if is_late { *lag + round } else { lag.saturating_sub(round) };
             if *lag >= LAG_MAX {
                 self.by_worker.remove(worker);
@@ -94,11 +107,11 @@ impl SlowDisks {
 }
 
 /// A worker where one call to a file system has lasted that long, while most others wait for none. `waits` has the longest call of each
-/// executor. If all wait, the file server is at fault, and no host is better than another.
+/// executor. If all wait, the file server is at fault, and no host is better than another. Of a single host nobody can tell.
 pub fn stuck_worker(waits: &[(&str, Duration)]) -> Option<String> {
     let workers = |least: Duration| {
         BTreeSet::from_iter(waits.iter().filter(|(_, wait)| *wait >= least).map(|(worker, _)| *worker))
     };
-    let is_alone = workers(FILE_WAIT_MAX / 2).len() * 2 <= workers(Duration::ZERO).len();
+    let is_alone = workers(FILE_WAIT_MAX / 2).len() * 2 <= workers(Duration::ZERO).len().max(2);
     workers(FILE_WAIT_MAX).first().filter(|_| is_alone).map(|worker| (*worker).to_owned())
 }

@@ -6,16 +6,20 @@ pub mod outline;
 pub mod work;
 
 use crate::driver::cluster::ClusterBackend;
+use crate::driver::fleet::Executor;
+use crate::driver::mode::has_udfs;
 use crate::driver::prepare::Prepared;
+use firesteel_common::ApplicationId;
 use firesteel_common::exclusion::ExclusionReason;
 use firesteel_proto::v1::tasks_client::TasksClient;
 use firesteel_proto::v1::{MeasureRequest, MeasureResponse, TaskName};
 use firesteel_runtime::settings::Mode;
+use firesteel_runtime::tasks::CPU_PROBE_TIME;
 use firesteel_runtime::transport::ApplicationChannels;
 use forecast::Forecaster;
 use futures::future::join_all;
 use lag::{Lags, SlowDisks, stuck_worker};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 use work::Work;
 
@@ -30,6 +34,11 @@ const PADDING_BYTES: usize = 64 << 10;
 /// For all executors together.
 const ALL_PADDING_BYTES: usize = 512 << 10;
 
+/// From then on the workers' daemons are asked, too, and executors try how much CPU time they get. That costs more.
+const PROBED_AFTER: Duration = Duration::from_secs(15);
+/// Stands among the workers for a host without executors, with which an application's only host is compared.
+const SPARE: &str = "";
+
 /// Measures one run of a query.
 pub struct Metering<'a> {
     cluster: &'a ClusterBackend,
@@ -43,7 +52,11 @@ pub struct Metering<'a> {
     ended: HashMap<u32, Vec<TaskName>>,
     /// For padded questions. Behind a large result, a healthy host's answer would be late.
     own_channels: ApplicationChannels,
-    lags: Lags,
+    /// A user's function may start so many threads that it starves the probe itself.
+    may_probe_cpu: bool,
+    executor_lags: Lags,
+    worker_lags: Lags,
+    cpu_lags: Lags,
     slow_disks: SlowDisks,
 }
 
@@ -59,7 +72,10 @@ impl<'a> Metering<'a> {
             started: Instant::now(),
             ended: HashMap::new(),
             own_channels: cluster.channels.apart(),
-            lags: Lags::default(),
+            may_probe_cpu: !has_udfs(&run.plan).unwrap_or(true),
+            executor_lags: Lags::of_answers(),
+            worker_lags: Lags::of_answers(),
+            cpu_lags: Lags::of_cpu_probes(),
             slow_disks: SlowDisks::default(),
         }
     }
@@ -95,10 +111,15 @@ impl<'a> Metering<'a> {
         let executors = reach.running();
         let given_up = if is_last { BTreeSet::new() } else { reach.fleet().given_up() };
         self.cluster.reader.give_up(self.query, given_up.clone());
-        let is_padded = !is_last && self.started.elapsed() >= PADDED_AFTER;
+        let is_long = !is_last && !self.cluster.is_local && self.started.elapsed() >= PADDED_AFTER;
+        let is_probed = is_long && self.started.elapsed() >= PROBED_AFTER;
+        let workers = if is_probed { self.worker_addresses(&executors) } else { BTreeMap::new() };
+        let has_spare = workers.contains_key(SPARE);
+        // The spare host gets no padding, so a narrow link of the driver would count against the other alone.
+        let is_padded = is_long && !has_spare;
         let padding =
             if is_padded { PADDING_BYTES.min(ALL_PADDING_BYTES / executors.len().max(1)) } else { 0 };
-        let channels = if is_padded { &self.own_channels } else { channels };
+        let channels = if is_long { &self.own_channels } else { channels };
         let began = Instant::now();
         let asked = executors.iter().map(|executor| {
             let known = self.ended.remove(&executor.number).unwrap_or_default();
@@ -107,6 +128,7 @@ impl<'a> Metering<'a> {
                 known,
                 is_last,
                 padding: vec![0; padding],
+                probes_cpu: is_probed && self.may_probe_cpu,
                 given_up_workers: Vec::from_iter(given_up.iter().cloned()),
             };
             let answer = async move {
@@ -118,9 +140,18 @@ impl<'a> Metering<'a> {
             let answer = tokio::time::timeout(if is_last { LAST_PATIENCE } else { PATIENCE }, answer);
             async move { (answer.await.ok().flatten(), (executor.worker.as_str(), began.elapsed())) }
         });
-        let (answers, delays): (Vec<_>, Vec<_>) = join_all(asked).await.into_iter().unzip();
+        let (answers, worker_delays) =
+            tokio::join!(join_all(asked), delays_of(&workers, channels, &self.cluster.application));
+        let (answers, mut delays): (Vec<_>, Vec<_>) = answers.into_iter().unzip();
+        delays.extend(worker_delays.iter().filter(|(worker, _)| *worker == SPARE));
+        let mut cpu_probes = Vec::from_iter(has_spare.then_some((SPARE, CPU_PROBE_TIME)));
         let mut file_waits = Vec::new();
-        for (executor, MeasureResponse { tasks, file_wait_ms, .. }) in answers.into_iter().flatten() {
+        for (executor, MeasureResponse { tasks, file_wait_ms, cpu_probe_us, .. }) in
+            answers.into_iter().flatten()
+        {
+            if cpu_probe_us > 0 {
+                cpu_probes.push((executor.worker.as_str(), Duration::from_micros(cpu_probe_us)));
+            }
             file_waits.push((executor.worker.as_str(), Duration::from_millis(file_wait_ms)));
             self.ended.insert(
                 executor.number,
@@ -143,8 +174,36 @@ impl<'a> Metering<'a> {
         board.work_measured(self.job, stages, self.forecaster.next(self.started.elapsed(), share, scanned));
         // A driver that was stopped meanwhile has learnt nothing of that time.
         let round = INTERVAL + began.elapsed().min(PATIENCE);
-        let slow = self.lags.note(&delays, round).or(self.slow_disks.note(&file_waits, round));
+        let lagging = [
+            self.executor_lags.note(&delays, round),
+            self.worker_lags.note(&worker_delays, round),
+            self.cpu_lags.note(&cpu_probes, round),
+            self.slow_disks.note(&file_waits, round),
+        ];
+        let slow = lagging.into_iter().flatten().find(|worker| worker != SPARE);
         let stuck = stuck_worker(&file_waits).map(|worker| (worker, ExclusionReason::Stuck));
         stuck.or(slow.map(|worker| (worker, ExclusionReason::Slow)))
     }
+
+    /// Of the daemons that serve these executors' outputs, and of the [`SPARE`] one.
+    fn worker_addresses(&self, executors: &[Executor]) -> BTreeMap<String, String> {
+        let view = self.cluster.view.borrow();
+        let own = executors.iter().filter_map(|executor| view.hosts.get_key_value(&executor.worker));
+        let spare = view.spare_worker.clone().map(|address| (SPARE.to_owned(), address));
+        own.map(|(worker, address)| (worker.clone(), address.clone())).chain(spare).collect()
+    }
+}
+
+/// How long each daemon takes to answer. One that does not answer at all may be starting again, and is not merely slow.
+async fn delays_of<'a>(
+    workers: &'a BTreeMap<String, String>,
+    channels: &ApplicationChannels,
+    application: &ApplicationId,
+) -> Vec<(&'a str, Duration)> {
+    let began = Instant::now();
+    let delay = |(worker, address): (&'a String, &'a String)| async move {
+        let answer = tokio::time::timeout(PATIENCE, channels.ping_worker(address, application.to_string()));
+        answer.await.ok()?.then(|| (worker.as_str(), began.elapsed()))
+    };
+    join_all(workers.iter().map(delay).collect::<Vec<_>>()).await.into_iter().flatten().collect()
 }

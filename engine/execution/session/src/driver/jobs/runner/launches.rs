@@ -148,7 +148,14 @@ impl Runner {
             if let (Failure::Retryable(_), Some(worker), Some(job)) =
                 (&failure, worker, self.jobs.get_mut(&attempt.task.job))
             {
-                job.trials.entry(attempt.task.stage.0).or_default().failed_on(worker);
+                let trials = job.trials.entry(attempt.task.stage.0).or_default();
+                let is_lacking = attempt.attempt > 0
+                    && !trials.passed_on.contains(&worker)
+                    && may_be_of_one_host(&failed.message);
+                trials.failed_on(worker.clone());
+                if is_lacking {
+                    self.try_another_host(&worker);
+                }
             }
             return self.tell(Event::Failed { attempt, failure });
         }
@@ -164,6 +171,15 @@ impl Runner {
             }
             None => self.tell(Event::Failed { attempt, failure: Failure::Retryable(message) }),
         }
+    }
+
+    /// An application on a single host would use up its task's attempts there.
+    fn try_another_host(&mut self, worker: &str) {
+        if self.reach.suspect(worker, ExclusionReason::FailsTasks) {
+            self.fleet(self.hosts.clone());
+        }
+        // A suspicion may have ended, and the application may end with this failure.
+        self.tell_exclusions();
     }
 
     fn succeeded(&mut self, attempt: AttemptId, executor: u32, success: v1::TaskSuccess) {

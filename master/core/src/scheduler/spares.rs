@@ -1,0 +1,25 @@
+//! Where an application could go that runs on a single host. Its driver has no other executor to compare that host with.
+
+use crate::state::{Application, ClusterState, Worker};
+use firesteel_common::settings::LABELS;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// A worker on another host that could hold one of its executors. `None` also if these run on several hosts already.
+///
+/// This is asked for each update to a driver, so it is only an estimate. A driver that gets no executors elsewhere goes back.
+pub fn spare_worker<'a>(state: &'a ClusterState, app: &Application) -> Option<&'a Arc<Worker>> {
+    let workers = app.live_executors().filter_map(|(_, executor)| state.worker(&executor.worker));
+    let hosts = BTreeSet::from_iter(workers.map(|worker| &worker.host));
+    let host = *hosts.first().filter(|_| hosts.len() == 1)?;
+
+    let axes = Vec::from_iter(app.spec.required_axes());
+    let selector = app.spec.said(&LABELS);
+    state.alive_workers().find(|worker| {
+        worker.host != *host
+            && worker.takes_work()
+            && worker.capacity.fits(app.spec.executor)
+            && worker.isolates(&axes)
+            && (selector.is_empty() || worker.equipment.satisfies(selector))
+    })
+}
