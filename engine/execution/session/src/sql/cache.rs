@@ -91,8 +91,8 @@ pub enum CacheError {
     )]
     Catalog(String),
     #[error(
-        "the rows of {0} are lost with a worker, and computing them again has given others: its query is nondeterministic, or its \
-         sources have changed\nhint: make the checkpoint again; rows that have to outlast a worker belong in a table"
+        "the rows of {0} are lost with a worker, and computing them again has given others: its query is nondeterministic or depends \
+         on the order of rows, or its sources have changed\nhint: make the checkpoint again; rows that have to outlast a worker belong in a table"
     )]
     Irreplaceable(String),
 }
@@ -450,7 +450,7 @@ async fn make<B: Backend>(
             Err(error) => return Err(error),
         }
     };
-    if *table.0.fingerprint.get_or_init(|| kept.fingerprint) != kept.fingerprint {
+    if !table.0.fingerprint.get_or_init(|| kept.fingerprint).matches(kept.fingerprint, kept.rows) {
         return Err(CacheError::Irreplaceable(name).into());
     }
     table.0.computations.fetch_add(1, Ordering::SeqCst);
