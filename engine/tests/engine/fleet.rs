@@ -231,7 +231,7 @@ fn the_only_host_is_left_on_a_suspicion_and_taken_back_if_the_next_does_no_bette
     assert!(f.exclude("w0", Stuck).is_some());
     f.update(vec![on(0)], 1, String::new(), t);
     assert!(f.running().next().is_none());
-    assert!(f.notices(t)[0].contains("another host is tried"));
+    assert!(f.notices(t)[0].contains("if another host does better"));
 
     f.update(vec![on(1)], 1, String::new(), t);
     for _ in 0..2 {
@@ -253,4 +253,22 @@ fn an_application_goes_back_to_its_only_host_if_it_gets_no_other() {
 
     assert!(!f.readmit_if_lacking(t + MOVE_PATIENCE / 2));
     assert!(f.readmit_if_lacking(t + MOVE_PATIENCE) && f.exclusions().is_empty());
+}
+
+#[test]
+fn a_trial_that_has_ended_bears_on_no_later_one() {
+    use ExclusionReason::FailsTasks;
+    let t = Instant::now();
+    let on =
+        |number: u32| Executor { worker: format!("w{number}"), ..executor(number, ExecutorState::Running) };
+    let mut f = fleet(t);
+    f.has_spare_host = true;
+    for (number, is_confirmed) in [(0, false), (1, true), (2, false)] {
+        f.update(vec![on(number)], 1, String::new(), t);
+        assert!(f.suspect(&format!("w{number}"), FailsTasks).is_some());
+        assert_eq!(f.finishing(), BTreeSet::from([number]));
+        f.update(vec![on(number + 1)], 1, String::new(), t);
+        f.end_trial(FailsTasks, is_confirmed);
+    }
+    assert_eq!(Vec::from_iter(f.exclusions().keys()), ["w1"]);
 }

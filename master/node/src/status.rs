@@ -183,7 +183,7 @@ pub fn driver_update(cluster: &Cluster, state: &Arc<ClusterState>, id: &Applicat
         true => cluster.explanations(state).reasons().contention(id),
         false => firesteel_master_core::Contention::default(),
     };
-    let spare = firesteel_master_core::spare_worker(state, app);
+    let spare = firesteel_master_core::spare_worker(state, app, crate::cluster::now_ms());
     v1::DriverUpdate {
         is_idle_wanted: contention.is_idle_wanted,
         executor_share: contention.share,

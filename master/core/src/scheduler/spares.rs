@@ -5,10 +5,10 @@ use firesteel_common::settings::LABELS;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// A worker on another host that could hold one of its executors. `None` also if these run on several hosts already.
+/// A worker on another host that has room for one of its executors. `None` also if these run on several hosts already.
 ///
 /// This is asked for each update to a driver, so it is only an estimate. A driver that gets no executors elsewhere goes back.
-pub fn spare_worker<'a>(state: &'a ClusterState, app: &Application) -> Option<&'a Arc<Worker>> {
+pub fn spare_worker<'a>(state: &'a ClusterState, app: &Application, now_ms: u64) -> Option<&'a Arc<Worker>> {
     let workers = app.live_executors().filter_map(|(_, executor)| state.worker(&executor.worker));
     let hosts = BTreeSet::from_iter(workers.map(|worker| &worker.host));
     let host = *hosts.first().filter(|_| hosts.len() == 1)?;
@@ -18,7 +18,8 @@ pub fn spare_worker<'a>(state: &'a ClusterState, app: &Application) -> Option<&'
     state.alive_workers().find(|worker| {
         worker.host != *host
             && worker.takes_work()
-            && worker.capacity.fits(app.spec.executor)
+            && worker.free().fits(app.spec.executor)
+            && !worker.exclusions_at(now_ms).any(|(by, _)| *by == app.id)
             && worker.isolates(&axes)
             && (selector.is_empty() || worker.equipment.satisfies(selector))
     })

@@ -74,7 +74,7 @@ pub struct Fleet {
     excluded: BTreeMap<String, Exclusion>,
     /// For how long each worker was left out last.
     exclusion_times: BTreeMap<String, Duration>,
-    /// Workers that had all executors, and were left on a suspicion. Each reason moves the application once in an exclusion's time.
+    /// Workers that had all executors, and were left on a suspicion. A reason has one trial at a time.
     suspects: BTreeMap<ExclusionReason, String>,
     /// The master knows another host that could take the executors.
     pub has_spare_host: bool,
@@ -172,31 +172,46 @@ impl Fleet {
     }
 
     /// Returns for how long. `None` if fewer than half of the workers would be left: then the fault is hardly that of single hosts.
-    /// The only worker is treated as by [`Self::suspect`].
+    /// The only worker becomes a [suspect](Self::suspect). If the same then happens on the next, the first is taken back.
     pub fn exclude(&mut self, worker: &str, reason: ExclusionReason) -> Option<Duration> {
-        if self.workers_beside(worker) <= self.excluded.len() {
-            return self.suspect(worker, reason);
-        }
-        (!self.excludes(worker)).then(|| self.leave_out(worker, reason))
-    }
-
-    /// Excludes a worker that has all executors, if there is a spare host. Only a trial there tells whether the host or the job is at
-    /// fault: if the same happens again, the first worker is taken back.
-    pub fn suspect(&mut self, worker: &str, reason: ExclusionReason) -> Option<Duration> {
         if self.excludes(worker) {
             return None;
         }
+        if self.workers_beside(worker) > self.excluded.len() {
+            return Some(self.leave_out(worker, reason));
+        }
         if let Some(first) = self.suspects.get(&reason) {
             self.excluded.remove(first);
-            return None;
         }
-        if !self.has_spare_host || self.workers_beside(worker) > 0 {
+        self.suspect(worker, reason)
+    }
+
+    /// Excludes a worker that has all executors, if there is a spare host. Only a trial there tells whether the host or the job is at
+    /// fault.
+    pub fn suspect(&mut self, worker: &str, reason: ExclusionReason) -> Option<Duration> {
+        let is_on_trial = self.excludes(worker) || self.suspects.contains_key(&reason);
+        if is_on_trial || !self.has_spare_host || self.workers_beside(worker) > 0 {
             return None;
         }
         self.suspects.insert(reason, worker.to_owned());
         // Only from now on does the master look for another host.
         self.lacking_since = None;
         Some(self.leave_out(worker, reason))
+    }
+
+    /// The suspect stays excluded if another host has done better.
+    pub fn end_trial(&mut self, reason: ExclusionReason, is_confirmed: bool) {
+        if let Some(worker) = self.suspects.remove(&reason).filter(|_| !is_confirmed) {
+            self.excluded.remove(&worker);
+            self.exclusion_times.remove(&worker);
+        }
+    }
+
+    /// Executors that get no new tasks, but may finish those that they have: their host only lacks something.
+    pub fn finishing(&self) -> BTreeSet<u32> {
+        let is_sound =
+            |e: &&Executor| self.excluded.get(&e.worker).is_some_and(|own| own.reason.spares_outputs());
+        self.live().filter(is_sound).filter(|e| !self.misses(e.number)).map(|e| e.number).collect()
     }
 
     fn workers_beside(&self, worker: &str) -> usize {
@@ -411,10 +426,9 @@ impl Fleet {
         let excluded = self.excluded.iter().map(|(worker, Exclusion { reason, time })| {
             let host = self.executors.iter().find(|e| e.worker == *worker).map_or("", |e| &e.host);
             let minutes = time.as_secs() / 60;
-            let doubt =
-                if self.is_suspect(worker) { "another host is tried, because it may be that " } else { "" };
+            let doubt = if self.is_suspect(worker) { ", if another host does better" } else { "" };
             format!(
-                "host {host} ({worker}) gets no tasks for {minutes} minutes: {doubt}{}; {}",
+                "host {host} ({worker}) gets no tasks for {minutes} minutes{doubt}: {}; {}",
                 reason.in_words(),
                 reason.hint()
             )

@@ -188,6 +188,12 @@ impl Reach {
         self.leave_out(worker, reason, Fleet::suspect)
     }
 
+    /// See [`Fleet::end_trial`].
+    pub fn end_trial(&self, reason: ExclusionReason, is_confirmed: bool) {
+        self.fleet().end_trial(reason, is_confirmed);
+        self.0.changed.notify_one();
+    }
+
     fn leave_out(&self, worker: &str, reason: ExclusionReason, decide: Decision) -> bool {
         let mut fleet = self.fleet();
         let before = fleet.exclusions().len();

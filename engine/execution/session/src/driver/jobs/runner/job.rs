@@ -13,6 +13,17 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use tokio::sync::watch;
 
+/// A job has the application leave its only host at most once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum MoveOfHost {
+    Untried,
+    /// The host is at fault if this stage finishes.
+    OnTrial {
+        stage: u32,
+    },
+    Decided,
+}
+
 pub struct Job {
     pub(super) graph: Graph,
     pub(super) fragments: HashMap<TaskKeyParts, Arc<Fragment>>,
@@ -24,6 +35,7 @@ pub struct Job {
     /// Of each shuffle, what all attempts have written into each partition.
     pub(super) partition_bytes: HashMap<u32, Vec<u64>>,
     pub(super) trials: HashMap<u32, Trials>,
+    pub(super) move_of_host: MoveOfHost,
     /// Of each stage; made when first asked for, dropped when an output changes.
     pub(super) inputs: HashMap<u32, StageOutputs>,
     /// Bytes that the tasks of each stage have spilled, and those that attempts have.
@@ -55,6 +67,7 @@ impl Job {
             sizings: HashMap::new(),
             partition_bytes: HashMap::new(),
             trials: HashMap::new(),
+            move_of_host: MoveOfHost::Untried,
             graph,
             fragments,
             news,

@@ -8,10 +8,13 @@ use crate::driver::jobs::health::Cut;
 use crate::driver::jobs::hosts::{Reader, Unread};
 use crate::driver::jobs::inputs::{MapStatus, StageOutputs, output_id};
 use crate::driver::jobs::runner::Command;
+use crate::driver::jobs::runner::job::MoveOfHost;
 use crate::driver::jobs::sizing::Sizing;
 use firesteel_common::exclusion::ExclusionReason;
 use firesteel_common::shuffle::OutputId;
-use firesteel_engine_core::{AttemptId, Event, ExecutorId, Failure, Hints, Output, Place, TaskId, WorkerKey};
+use firesteel_engine_core::{
+    AttemptId, Event, ExecutorId, Failure, Hints, JobId, Output, Place, TaskId, WorkerKey,
+};
 use firesteel_proto::v1;
 use firesteel_runtime::settings::Compression;
 use firesteel_runtime::tasks::{Fingerprint, may_be_of_one_host};
@@ -154,7 +157,7 @@ impl Runner {
                     && may_be_of_one_host(&failed.message);
                 trials.failed_on(worker.clone());
                 if is_lacking {
-                    self.try_another_host(&worker);
+                    self.try_another_host(attempt.task, &worker);
                 }
             }
             return self.tell(Event::Failed { attempt, failure });
@@ -174,12 +177,27 @@ impl Runner {
     }
 
     /// An application on a single host would use up its task's attempts there.
-    fn try_another_host(&mut self, worker: &str) {
+    fn try_another_host(&mut self, task: TaskId, worker: &str) {
+        let Some(job) = self.jobs.get_mut(&task.job).filter(|job| job.move_of_host == MoveOfHost::Untried)
+        else {
+            return;
+        };
         if self.reach.suspect(worker, ExclusionReason::FailsTasks) {
+            job.move_of_host = MoveOfHost::OnTrial { stage: task.stage.0 };
             self.fleet(self.hosts.clone());
         }
-        // A suspicion may have ended, and the application may end with this failure.
-        self.tell_exclusions();
+    }
+
+    /// The stage has finished; without one, the job has ended.
+    pub(super) fn end_trial(&mut self, job: JobId, finished: Option<u32>) {
+        let Some(job) = self.jobs.get_mut(&job) else { return };
+        let MoveOfHost::OnTrial { stage } = job.move_of_host else { return };
+        if finished.is_none_or(|finished| finished == stage) {
+            job.move_of_host = MoveOfHost::Decided;
+            self.reach.end_trial(ExclusionReason::FailsTasks, finished.is_some());
+            // The application may end with this job.
+            self.tell_exclusions();
+        }
     }
 
     fn succeeded(&mut self, attempt: AttemptId, executor: u32, success: v1::TaskSuccess) {

@@ -234,7 +234,9 @@ impl Runner {
             self.tell(Event::WorkerLost { worker: WorkerKey::from(worker.as_str()), reason });
             self.settle_all(&worker, false);
         }
-        let now: HashSet<u32> = executors.iter().map(|e| e.number).collect();
+        let finishing = self.reach.fleet().finishing();
+        let before = std::mem::replace(&mut self.finishing, finishing.clone());
+        let now: HashSet<u32> = executors.iter().map(|e| e.number).chain(finishing.iter().copied()).collect();
         let lost: Vec<u32> = self.executors.keys().filter(|n| !now.contains(n)).copied().collect();
         for number in lost {
             self.executors.remove(&number);
@@ -246,11 +248,18 @@ impl Runner {
                 self.executor_up(&executor);
             }
         }
+        for number in before.symmetric_difference(&finishing) {
+            if let Some(executor) = self.executors.get(number).cloned() {
+                self.executor_up(&executor);
+            }
+        }
     }
 
     pub(super) fn executor_up(&mut self, executor: &Executor) {
         let worker = WorkerKey::from(executor.worker.as_str());
-        let slots = if self.allocating.retiring.contains(&executor.number) {
+        let slots = if self.allocating.retiring.contains(&executor.number)
+            || self.finishing.contains(&executor.number)
+        {
             0
         } else {
             executor.resources.cores.max(1)

@@ -156,6 +156,7 @@ impl Jobs {
             absences: HashMap::new(),
             health: HealthTracker::default(),
             given_up: BTreeSet::new(),
+            finishing: BTreeSet::new(),
             updates: Vec::new(),
             own: commands.downgrade(),
         };
@@ -206,6 +207,8 @@ struct Runner {
     health: HealthTracker,
     /// The excluded workers whose outputs the scheduler has been told to do without.
     given_up: BTreeSet<String>,
+    /// See [`Fleet::finishing`](crate::driver::fleet::Fleet::finishing).
+    finishing: BTreeSet<u32>,
     /// Of accumulators, from jobs that have ended.
     updates: Vec<(Option<u32>, Vec<u8>)>,
     own: mpsc::WeakUnboundedSender<Command>,
@@ -265,6 +268,7 @@ impl Runner {
             }
             Command::Release(job, done) => {
                 self.show(job);
+                self.end_trial(job, None);
                 self.tell(Event::Release { job });
                 if let Some(ended) = self.jobs.remove(&job) {
                     let statement = ended.statement;
@@ -349,6 +353,7 @@ impl Runner {
             Action::ResultReady { attempt } => self.result_ready(attempt),
             Action::StageReady { job, stage } => self.size_stage(job, stage),
             Action::StageFinished { job, stage } => {
+                self.end_trial(job, Some(stage.0));
                 if let Some(job) = self.jobs.get_mut(&job) {
                     job.finished_stages.insert(stage.0);
                     job.changed = true;
