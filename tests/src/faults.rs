@@ -63,7 +63,7 @@ const fn alone(fault: Fault) -> Fault {
 /// What the times of the others are compared with.
 pub const NO_FAULT: Fault = fault("nothing", "auto", Moment::DuringScan, |_, _| {}, None);
 
-pub const FAULTS: [Fault; 35] = {
+pub const FAULTS: [Fault; 36] = {
     use Moment::{AfterCaching, AfterSpilling, BeforeExecutors, BeforeWrite, DuringScan};
     [
         fault("closed port", "staged", DuringScan, Hosts::close_worker_port, Some(PortClosed)),
@@ -112,6 +112,13 @@ pub const FAULTS: [Fault; 35] = {
             "auto",
             BeforeExecutors,
             Hosts::hide_table,
+            Some(FailsTasks),
+        )),
+        alone(fault(
+            "only host, output not mounted",
+            "auto",
+            BeforeWrite("PARQUET"),
+            Hosts::hide_output,
             Some(FailsTasks),
         )),
         alone(fault("only host, hung mount", "auto", BeforeExecutors, Hosts::hang_table, Some(Stuck))),
@@ -167,7 +174,7 @@ impl Fault {
                 (grouping(&format!("t WHERE test_hold(k, 1, '{signals}') >= 0")), groups)
             }
             Moment::BeforeWrite(format) => {
-                let copy = format!("'{}/mounted/rows/'", output.display());
+                let copy = format!("'{}/rows/'", output.display());
                 (format!("COPY t TO {copy} STORED AS {format}; {}", grouping(&copy)), groups)
             }
             Moment::AfterCaching => {

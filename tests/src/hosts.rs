@@ -188,9 +188,10 @@ impl Hosts {
     /// For executors that start there from now on, the directory `output` is one of their own.
     pub fn hide_output(&self, host: usize) {
         let [output, own] = ["output", "instead-of-output"].map(|name| self.cluster.dir().join(name));
-        for directory in [&output.join("mounted"), &own] {
+        for directory in [&output.join("rows"), &own] {
             std::fs::create_dir_all(directory).expect("a new directory");
         }
+        std::fs::write(output.join("rows/_earlier"), "").expect("a file");
         self.mount(host, &["--bind".as_ref(), &own, &output]);
     }
 

@@ -10,6 +10,7 @@ use firesteel_sources::SourceError;
 use firesteel_sources::error::REFUSED;
 use firesteel_sources::files::error::PERMANENT;
 use firesteel_sources::files::pinned::CHANGED;
+use firesteel_sources::write::NOT_ON_THIS_WORKER;
 use std::io;
 
 /// Types decide, never texts.
@@ -33,7 +34,8 @@ pub fn classify(error: &DataFusionError) -> TaskFailure {
 /// Whether another host may have what a task has lacked: a mount, a right, a route or a Python module. Python's errors, and those that have
 /// come through other executors, are only text.
 pub fn may_be_of_one_host(message: &str) -> bool {
-    const SIGNS: [&str; 5] = ["(os error ", "[Errno ", "ModuleNotFoundError", "ImportError", CHANGED];
+    const SIGNS: [&str; 6] =
+        ["(os error ", "[Errno ", "ModuleNotFoundError", "ImportError", CHANGED, NOT_ON_THIS_WORKER];
     SIGNS.iter().any(|sign| message.contains(sign))
 }
 

@@ -17,6 +17,7 @@ use firesteel_sources::codec::to_json;
 use firesteel_sources::directory::{self, Directory};
 use futures::future::join_all;
 use std::error::Error;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tonic::{Code, Status};
@@ -29,6 +30,11 @@ pub enum WriteError {
          shared mount or an object store, or with --num-executors 1 to the disk of one worker"
     )]
     NotShared { target: String, writer: String, reader: String },
+    #[error(
+        "{target} has files for the driver, but is another directory for {writer}: nobody would find the new rows\nhint: mount it on \
+         the workers, or write to an object store"
+    )]
+    NotDrivers { target: String, writer: String },
     /// In the executor's words.
     #[error("{0}")]
     Refused(String),
@@ -84,7 +90,12 @@ impl OpenWrite<'_> {
         self.writes.clear_up(&self.runtime).await;
         let Some(directory) = &self.directory else { return Ok(true) };
         let prepared = match directory.is_local() {
-            true => self.writes.executors.prepare(executors, directory).await.map_err(RunError::from),
+            true => self
+                .writes
+                .executors
+                .prepare(&self.runtime, executors, directory)
+                .await
+                .map_err(RunError::from),
             false => {
                 directory::prepare(&self.runtime, directory).await.map(|()| true).map_err(RunError::from)
             }
@@ -124,7 +135,10 @@ pub struct Writes {
 
 impl Writes {
     pub fn new(channels: ApplicationChannels, reach: Reach) -> Self {
-        Self { executors: ExecutorSteps { channels, reach }, unfinished: Mutex::default() }
+        Self {
+            executors: ExecutorSteps { channels, reach, has_moved: Arc::default() },
+            unfinished: Mutex::default(),
+        }
     }
 
     fn unfinished(&self) -> MutexGuard<'_, Vec<Unfinished>> {
@@ -235,28 +249,65 @@ enum Step<'a> {
 struct ExecutorSteps {
     channels: ApplicationChannels,
     reach: Reach,
+    /// A write has left the application's only host, and starts again.
+    has_moved: Arc<AtomicBool>,
 }
 
 impl ExecutorSteps {
     /// Fails at once where a statement would fail after all its work, or leave a part of its rows on each machine. `false` when an
     /// executor does not answer, or a host has been excluded.
-    async fn prepare(&self, executors: &[Executor], directory: &Directory) -> Result<bool, WriteError> {
+    async fn prepare(
+        &self,
+        runtime: &RuntimeEnv,
+        executors: &[Executor],
+        directory: &Directory,
+    ) -> Result<bool, WriteError> {
         let Some(first) = executors.first() else { return Ok(false) };
         let Some(failures) = self.prepare_by(first, executors, directory).await else { return Ok(false) };
         if failures.is_empty() {
-            return Ok(true);
+            return self.check_only_host(runtime, executors, directory).await;
         }
 
-        let mut has_excluded = self.exclude_few(&failures, executors);
+        let is_drivers = async || directory::is_prepared(runtime, directory).await.unwrap_or(false);
+        let mut has_excluded = self.exclude_few(&failures, executors, is_drivers().await);
         // The first may be the one that is at fault.
         if !has_excluded && let Some(second) = executors.iter().find(|other| other.host != first.host) {
             let _ = self.ask(first, directory, Step::Abandon).await;
             let others = self.prepare_by(second, executors, directory).await;
-            has_excluded = others.is_some_and(|failures| self.exclude_few(&failures, executors));
+            let is_drivers = is_drivers().await;
+            has_excluded = others.is_some_and(|failures| self.exclude_few(&failures, executors, is_drivers));
         }
         match failures.into_iter().next() {
             Some((_, error)) if !has_excluded => Err(error),
             _ => Ok(false),
+        }
+    }
+
+    /// A single host may write to a disk of its own, but not if the driver has other files at that path, which readers will find.
+    async fn check_only_host(
+        &self,
+        runtime: &RuntimeEnv,
+        executors: &[Executor],
+        directory: &Directory,
+    ) -> Result<bool, WriteError> {
+        let Some(only) =
+            executors.first().filter(|first| executors.iter().all(|other| other.host == first.host))
+        else {
+            return Ok(true);
+        };
+        let is_apart = has_entries(directory).await
+            && matches!(directory::is_prepared(runtime, directory).await, Ok(false));
+        if is_apart && self.reach.suspect(&only.worker, ExclusionReason::FailsTasks) {
+            let _ = self.ask(only, directory, Step::Abandon).await;
+            self.has_moved.store(true, Ordering::Relaxed);
+            return Ok(false);
+        }
+        if self.has_moved.swap(false, Ordering::Relaxed) {
+            self.reach.end_trial(ExclusionReason::FailsTasks, !is_apart);
+        }
+        match is_apart {
+            true => Err(WriteError::NotDrivers { target: directory.shown(), writer: described(only) }),
+            false => Ok(true),
         }
     }
 
@@ -290,10 +341,18 @@ impl ExecutorSteps {
         Some(failures)
     }
 
-    /// If most hosts share the directory, the others lack a mount. Otherwise the statement is at fault.
-    fn exclude_few(&self, failures: &[(&Executor, WriteError)], executors: &[Executor]) -> bool {
+    /// If most hosts share the directory, the others lack a mount. Otherwise the statement is at fault. The driver counts as a host if it sees the directory.
+    fn exclude_few(
+        &self,
+        failures: &[(&Executor, WriteError)],
+        executors: &[Executor],
+        is_drivers: bool,
+    ) -> bool {
         let failing = failures.iter().map(|(executor, _)| executor.host.as_str());
-        if !are_exceptions(failing, executors.iter().map(|executor| executor.host.as_str())) {
+        if !are_exceptions(
+            failing,
+            executors.iter().map(|executor| executor.host.as_str()).chain(is_drivers.then_some("the driver")),
+        ) {
             return false;
         }
         let mut has_excluded = false;
@@ -409,6 +468,14 @@ impl ExecutorSteps {
 /// source here.
 fn is_broken(status: &Status) -> bool {
     status.source().is_some() || matches!(status.code(), Code::Unavailable | Code::Unauthenticated)
+}
+
+/// In the driver. Opening a directory also has NFS forget what it has cached of it.
+async fn has_entries(directory: &Directory) -> bool {
+    let Ok(mut entries) = tokio::fs::read_dir(format!("/{}", directory.target().path)).await else {
+        return false;
+    };
+    matches!(entries.next_entry().await, Ok(Some(_)))
 }
 
 fn described(executor: &Executor) -> String {

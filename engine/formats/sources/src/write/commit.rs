@@ -21,7 +21,7 @@ use futures::future::BoxFuture;
 use futures::stream;
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Begins and ends the runs of a write, in the driver. A query that starts again aborts its run and begins another.
@@ -61,13 +61,16 @@ pub enum CommitProtocol {
     ByWriter,
 }
 
+pub const NOT_ON_THIS_WORKER: &str = "none on this worker";
+
 /// One run of a write, as its tasks know it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct WriteRun {
     /// A UUID.
     pub id: String,
     pub directory: Option<Directory>,
-    /// As much of [`Committer::shared_directory`] as exists for the driver. A host that lacks it lacks the mount.
+    /// The nearest directory with entries at or above [`Committer::shared_directory`], as the driver sees it. On a host that lacks the
+    /// mount, it is missing or empty.
     pub landmark: Option<PathBuf>,
     /// In a task of a staged query: the name of the attempt.
     pub attempt: Option<String>,
@@ -82,14 +85,22 @@ impl WriteRun {
         if let Some(directory) = &self.directory {
             directory::check_prepared(runtime, directory).await?;
         }
-        let Some(landmark) = &self.landmark else { return Ok(()) };
-        match tokio::fs::metadata(landmark).await {
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => exec_err!(
-                "{} is there for the driver, but not on this worker: {error}\nhint: driver and workers need a shared mount or an object store",
-                landmark.display()
+        let Some(landmark) = self.landmark.clone() else { return Ok(()) };
+        let shown = landmark.display().to_string();
+        match tokio::task::spawn_blocking(move || has_entries(&landmark)).await {
+            Ok(Some(false)) => exec_err!(
+                "{shown} has files for the driver, but {NOT_ON_THIS_WORKER}\nhint: driver and workers need a shared mount or an object store"
             ),
             _ => Ok(()),
         }
+    }
+}
+
+/// `None` if that cannot be told.
+fn has_entries(directory: &Path) -> Option<bool> {
+    match std::fs::read_dir(directory) {
+        Ok(mut entries) => Some(entries.next().is_some()),
+        Err(error) => (error.kind() == std::io::ErrorKind::NotFound).then_some(false),
     }
 }
 
@@ -106,8 +117,9 @@ impl CommitProtocol {
             Self::Committer(_) | Self::ByWriter => None,
         };
         let shared = self.committer().and_then(|committer| committer.shared_directory());
-        let landmark =
-            shared.and_then(|shared| shared.ancestors().find(|path| path.is_dir()).map(PathBuf::from));
+        let landmark = shared.and_then(|shared| {
+            shared.ancestors().find(|path| has_entries(path) == Some(true)).map(PathBuf::from)
+        });
         Ok(WriteRun { id, directory, landmark, attempt: None, progress: CommitProgress::default() })
     }
 

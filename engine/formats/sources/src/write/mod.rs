@@ -6,7 +6,9 @@ mod exec;
 mod plan;
 mod progress;
 
-pub use commit::{Cleanup, CommitCheck, CommitExec, CommitMessage, CommitProtocol, Committer, WriteRun};
+pub use commit::{
+    Cleanup, CommitCheck, CommitExec, CommitMessage, CommitProtocol, Committer, NOT_ON_THIS_WORKER, WriteRun,
+};
 pub use exec::{WriteExec, into_attempt, with_run};
 pub use plan::{WritePlan, directory_write, shows_partitions};
 pub use progress::{CommitPhase, CommitProgress};
