@@ -15,7 +15,7 @@ const GIVE_BACK_PERCENT: u64 = 70;
 const OVERDRAFT_MIB: u64 = 300;
 const OVERDRAFT_DIVISOR: u64 = 12;
 /// An executor keeps what it has freed while it holds no more than one part in so many of its memory,
-const KEPT_DIVISOR: u64 = 3;
+const KEPT_DIVISOR: u64 = 2;
 /// and has worked within so many looks.
 const IDLE_LOOKS: u32 = 20;
 /// Less processor time between two looks is no work.
