@@ -50,6 +50,7 @@ pub fn run(args: &Args) {
             let hosts = shape.start();
             let (start, _) = Cost::of(&hosts, shape, "spark", NOTHING, args);
             for (script, costs) in scripts(&data, &hosts).iter().zip(costs) {
+                touch_free_memory();
                 let (cost, result) = Cost::of(&hosts, shape, "spark", script, args);
                 assert!(result.ends_with(&format!("n\n{rows}\n")), "{script}: {result}");
                 costs.push(Cost { cpu_seconds: cost.cpu_seconds - start.cpu_seconds, ..cost });
@@ -74,6 +75,26 @@ pub fn run(args: &Args) {
     }
 }
 
+/// A virtual machine may hand its free pages back to its host, and whoever touches one next is charged ten times what clearing it takes.
+/// That would count against a shape by the memory of its processes, and vary with the seconds since the last run.
+fn touch_free_memory() {
+    let info = std::fs::read_to_string("/proc/meminfo").expect("the kernel's figures");
+    let free_kib = info
+        .lines()
+        .find_map(|line| line.strip_prefix("MemFree:")?.trim().strip_suffix(" kB")?.parse::<usize>().ok());
+    let bytes = (free_kib.expect("MemFree") << 10) / 3 * 2;
+
+    let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS;
+    // SAFETY: nobody else knows the new mapping, and no reference into it is made.
+    unsafe {
+        let pages = libc::mmap(std::ptr::null_mut(), bytes, libc::PROT_WRITE, flags, -1, 0);
+        assert_ne!(pages, libc::MAP_FAILED, "no memory to touch");
+        libc::madvise(pages, bytes, libc::MADV_HUGEPAGE);
+        libc::madvise(pages, bytes, libc::MADV_POPULATE_WRITE);
+        libc::munmap(pages, bytes);
+    }
+}
+
 /// One round.
 fn on_spark(python: &Path, data: &Path, rows: u64) {
     for shape in SHAPES {
@@ -85,6 +106,7 @@ fn on_spark(python: &Path, data: &Path, rows: u64) {
         let spark = Standalone::start(python, &hosts, shape);
         let (start, _) = spark.run(NOTHING);
         for (name, script) in JOBS.into_iter().zip(scripts(data, &hosts)) {
+            touch_free_memory();
             let (cost, result) = spark.run(&script);
             assert_eq!(result.trim(), rows.to_string(), "{name}");
             let seconds = cost.cpu_seconds - start.cpu_seconds;
