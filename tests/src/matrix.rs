@@ -51,16 +51,23 @@ impl Query {
     }
 
     fn new(suite: Suite, number: u32, text: &str) -> Self {
-        let is_tpcds = suite == suite::TPCDS;
-        let counts: &[usize] = if is_tpcds { &TPCDS_COLUMNS } else { &TPCH_COLUMNS };
-        let columns = counts[number as usize - 1];
-
+        let columns = column_count(suite, number);
         let text = suite::with_small_parameters(suite, number, text);
-        let keeps_its_order = is_tpcds && TPCDS_WITHOUT_TOTAL_ORDER.contains(&number);
-        let in_total_order = suite::in_total_order(&text, columns).filter(|_| !keeps_its_order);
+        let in_total_order = in_total_order(suite, number, &text);
 
         Self { number, ordered: in_total_order.is_some(), sql: in_total_order.unwrap_or(text), columns }
     }
+}
+
+fn column_count(suite: Suite, number: u32) -> usize {
+    let counts: &[usize] = if suite == suite::TPCDS { &TPCDS_COLUMNS } else { &TPCH_COLUMNS };
+    counts[number as usize - 1]
+}
+
+/// See [`suite::in_total_order`].
+pub fn in_total_order(suite: Suite, number: u32, text: &str) -> Option<String> {
+    let keeps_its_order = suite == suite::TPCDS && TPCDS_WITHOUT_TOTAL_ORDER.contains(&number);
+    suite::in_total_order(text, column_count(suite, number)).filter(|_| !keeps_its_order)
 }
 
 /// With two digits, so that `--case q07` chooses one query.

@@ -26,6 +26,7 @@ mod streams;
 mod tasks;
 mod times;
 mod turns;
+mod warehouse;
 mod wide_cluster;
 mod workload;
 
@@ -105,6 +106,12 @@ struct Args {
     /// Engines for `store`. Spark needs --spark, with the jars of Delta and Iceberg on SPARK_DIST_CLASSPATH.
     #[arg(long, value_delimiter = ',', value_parser = store::ENGINES, default_values = store::ENGINES)]
     engines: Vec<String>,
+    /// How the tables of `warehouse` are kept.
+    #[arg(long, value_delimiter = ',', default_values = ["files", "days"])]
+    layouts: Vec<warehouse::Layout>,
+    /// Who runs the queries of `warehouse`. Sail needs scripts/get-store-peers.sh, and Spark --spark.
+    #[arg(long, value_delimiter = ',', value_parser = warehouse::ENGINES, default_values = &warehouse::ENGINES[..3])]
+    sessions: Vec<String>,
     /// Print each request of `store`.
     #[arg(long)]
     trace: bool,
@@ -118,7 +125,7 @@ struct Args {
     /// Data to use instead of made data (DIR/TABLE/*.parquet).
     #[arg(long)]
     data: Option<PathBuf>,
-    /// A Python that has the full PySpark and finds Java, for `etl`, `store`, `heavy`, `functions`, `databases`, `streams`, `ml`, `graphs` and `wide-cluster`.
+    /// A Python that has the full PySpark and finds Java, for `etl`, `store`, `warehouse`, `heavy`, `functions`, `databases`, `streams`, `ml`, `graphs` and `wide-cluster`.
     #[arg(long)]
     spark: Option<PathBuf>,
     /// A Python that has `pysail` and a PySpark that it supports, for `etl`.
@@ -166,6 +173,8 @@ enum Part {
     Tpch,
     /// The 99 queries of TPC-DS.
     Tpcds,
+    /// TPC-DS in Spark's SQL, as a script and from a notebook, over the tables of --layouts, beside DuckDB, Sail and Spark.
+    Warehouse,
     /// 22 queries over one table of 100 columns: visits of web pages, two million at scale 1.
     Wide,
     /// TPC-H as PySpark's DataFrames beside the same as an SQL script, and the shortest script.
@@ -227,6 +236,7 @@ impl std::fmt::Display for Part {
             Self::Frames => "frames",
             Self::Functions => "functions",
             Self::Tpcds => "tpcds",
+            Self::Warehouse => "warehouse",
             Self::Wide => "wide",
             Self::Lake => "lake",
             Self::Store => "store",
@@ -275,6 +285,7 @@ fn main() {
             Part::Frames => frames::run(&args),
             Part::Functions => functions::run(&args),
             Part::Tpcds => queries::run(TPCDS, &args),
+            Part::Warehouse => warehouse::run(&args),
             Part::Wide => queries::run(WIDE, &args),
             Part::Lake => lake::run(&args),
             Part::Store => store::run(&args),

@@ -50,7 +50,7 @@ pub fn run(args: &Args) {
 }
 
 /// Returns its port.
-fn start_proxy(store_port: u16) -> u16 {
+pub fn start_proxy(store_port: u16) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let port = listener.local_addr().expect("an address").port();
     // A burst of connections overflows the default backlog, and each one dropped waits for a second.

@@ -1,0 +1,167 @@
+"""Runs the rounds of `bench warehouse` for one layout: rounds.py ORDERS.json
+
+Each engine has one session, and they take turns query by query. A failed query or a differing answer of ours gives status 1.
+"""
+
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from argparse import Namespace
+from contextlib import ExitStack, suppress
+from multiprocessing.connection import Listener, wait
+from pathlib import Path
+from typing import Any
+
+import layouts
+import pyarrow.fs
+import speed
+from bucket import Bucket
+from jobs import BUCKET
+from ratios import OURS, Times, difference, print_times
+
+SESSION = str(Path(__file__).resolve().with_name("session.py"))
+REFERENCE = "duckdb"
+
+
+def drivers() -> set[Path]:
+    found = set()
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):
+            program, _, arguments = (process / "cmdline").read_bytes().partition(b"\0")
+            if program.endswith(b"firesteel-engine") and not arguments.startswith(b"executor"):
+                found.add(process)
+    return found
+
+
+def environment(engine: str, orders: Namespace) -> dict[str, str]:
+    if engine == REFERENCE and not orders.store_port:
+        return dict(os.environ)
+    peer = Namespace(
+        endpoint=f"http://127.0.0.1:{orders.proxy_port or 0}",
+        target=Path(orders.target),
+        spark=orders.spark,
+        cores=orders.cores,
+        jobs=[orders.format],
+    )
+    variables = speed.environment(engine, peer)
+    if engine == REFERENCE:
+        variables["PYTHONPATH"] += f":{Path(speed.__file__).parent}"
+    return variables
+
+
+class Session:
+    def __init__(self, engine: str, orders: Namespace, home: Path) -> None:
+        home.mkdir()
+        self.log = home / "log"
+        settings = dict(setting.split("=", 1) for setting in orders.conf)
+        settings["spark.executor.memory"] = orders.executor_memory
+        settings["spark.executor.cores"] = str(orders.executor_cores)
+        variables = environment(engine, orders)
+        launcher = [variables.get("PYSPARK_PYTHON", sys.executable)]
+        if engine == "script":
+            launcher = [orders.submit, "--master", orders.master, f"--num-executors={orders.executors}"]
+            launcher += [f"--conf={name}={value}" for name, value in settings.items()]
+
+        others = drivers()
+        with Listener(str(home / "socket")) as listener, self.log.open("w") as log:
+            command = [*launcher, SESSION, listener.address]
+            self.process = subprocess.Popen(command, env=variables, cwd=home, stdout=log, stderr=log)
+            while not wait([listener._listener._socket], timeout=1):
+                self.check_alive()
+            self.connection = listener.accept()
+        self.connection.send(vars(orders) | {"engine": engine, "settings": settings, "port": orders.proxy_port})
+        # So that no query pays for the start of the executors.
+        self.answer(f"SELECT sum(hash(1)) FROM {orders.tables[0]}")
+        self.drivers = drivers() - others
+
+    def check_alive(self) -> None:
+        if self.process.poll() is not None:
+            sys.exit(f"error: a session has ended\n{self.log.read_text()[-3000:]}")
+
+    def answer(self, sql: str) -> dict[str, Any]:
+        try:
+            self.connection.send(sql)
+            return self.connection.recv()
+        except (EOFError, OSError):
+            return {"error": f"the session has ended: {self.log.read_text()[-300:]}"}
+
+    def driver_peak_mib(self) -> int:
+        lines = [line for driver in self.drivers if driver.exists() for line in (driver / "status").open()]
+        return max((int(line.split()[1]) >> 10 for line in lines if line.startswith("VmHWM")), default=0)
+
+    def close(self) -> None:
+        with suppress(OSError):
+            self.connection.send("")
+        self.process.wait()
+
+
+def is_right(session: Session, reference: Session, query: dict[str, Any], rows: list[Any], expected: list[Any]) -> bool:
+    found = difference(rows, expected)
+    # Ties may lie on either side of a LIMIT.
+    if found and (sql := query["in_total_order"]):
+        again, expected_again = session.answer(sql), reference.answer(sql)
+        if "rows" in again and "rows" in expected_again:
+            found = difference(again["rows"], expected_again["rows"])
+    if found:
+        print(f"  q{query['number']} DIFFERENT: {found}")
+    return found is None
+
+
+def run_rounds(sessions: dict[str, Session], orders: Namespace) -> bool:
+    times: Times = {engine: {} for engine in sessions}
+    faults = dict.fromkeys(sessions, 0)
+    for round_number in range(orders.rounds):
+        for query in orders.queries:
+            number = query["number"]
+            answers = {engine: session.answer(query["sql"]) for engine, session in sessions.items()}
+            expected = answers.get(REFERENCE, {}).get("rows") if round_number == 0 else None
+            for engine, answer in answers.items():
+                if "error" in answer:
+                    print(f"  q{number} fails in {engine}: {answer['error']}")
+                    faults[engine] += 1
+                    continue
+                times[engine].setdefault(number, []).append(answer["seconds"])
+                if expected is not None and engine in OURS:
+                    faults[engine] += not is_right(
+                        sessions[engine], sessions[REFERENCE], query, answer["rows"], expected
+                    )
+
+    print_times(times, [query["number"] for query in orders.queries])
+    ours = [engine for engine in sessions if engine in OURS]
+    for engine in ours:
+        peak = sessions[engine].driver_peak_mib()
+        print(f"  {engine}: {faults[engine]} failed or different; its driver took at most {peak} MiB")
+    return not any(faults[engine] for engine in ours)
+
+
+def main() -> None:
+    orders = Namespace(**json.loads(Path(sys.argv[1]).read_text()))
+    if "spark" in orders.engines and not orders.spark:
+        sys.exit("error: Spark needs --spark PYTHON")
+    layout = orders.layout.removeprefix("store-")
+    data = layouts.made(layout, Path(orders.source), orders.submit)
+    orders.cores = orders.executors * orders.executor_cores
+    orders.format = "delta" if layout == "delta" else "parquet"
+    orders.tables = layouts.tables(data)
+    orders.root = str(data)
+    if orders.store_port:
+        os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
+        pyarrow.fs.copy_files(str(data), f"{BUCKET}/data", destination_filesystem=Bucket(orders.store_port).files)
+        orders.root = f"s3://{BUCKET}/data"
+        # A notebook takes its store's keys from the cluster, which has none.
+        orders.engines = [engine for engine in orders.engines if engine != "notebook"]
+
+    print(f"== warehouse: {orders.layout} of {Path(orders.source).name}, {orders.cores} cores, {orders.rounds} rounds")
+    with tempfile.TemporaryDirectory() as home, ExitStack() as stack:
+        sessions = {}
+        for engine in orders.engines:
+            sessions[engine] = Session(engine, orders, Path(home, engine))
+            stack.callback(sessions[engine].close)
+        are_right = run_rounds(sessions, orders)
+    sys.exit(0 if are_right else 1)
+
+
+if __name__ == "__main__":
+    main()
