@@ -341,7 +341,8 @@ impl ExecutorSteps {
         Some(failures)
     }
 
-    /// If most hosts share the directory, the others lack a mount. Otherwise the statement is at fault. The driver counts as a host if it sees the directory.
+    /// If most hosts share the directory, the others lack a mount. Otherwise the statement is at fault.
+    /// The driver counts as a host if it sees the directory.
     fn exclude_few(
         &self,
         failures: &[(&Executor, WriteError)],
