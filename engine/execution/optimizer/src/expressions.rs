@@ -41,6 +41,14 @@ pub fn substituted(expr: &Expr, mut other: impl FnMut(&Column) -> Result<Expr>) 
     Ok(expr.data)
 }
 
+/// Each projection may double an expression that is followed through it.
+pub fn is_short(expr: &Expr) -> bool {
+    const NODES_MAX: usize = 200;
+
+    let mut nodes = 0..;
+    !expr.exists(|_| Ok(nodes.next() == Some(NODES_MAX))).unwrap_or(true)
+}
+
 /// The columns that expressions are evaluated over; `values` is empty if nothing is known of them.
 pub struct Input<'a> {
     pub schema: &'a DFSchema,
@@ -119,7 +127,8 @@ impl Input<'_> {
         };
         match expr {
             Expr::Column(column) => {
-                let (min, max) = self.values.get(self.schema.maybe_index_of_column(column)?)?.range?;
+                let values = self.values.get(self.schema.maybe_index_of_column(column)?)?;
+                let (min, max) = values.range.filter(|_| values.is_range_proven)?;
                 Some(min.abs().max(max.abs()))
             }
             Expr::Literal(value, _) if value.is_null() => Some(0.0),
@@ -134,6 +143,11 @@ impl Input<'_> {
             Expr::ScalarFunction(call) => match (call.name(), call.args.as_slice()) {
                 ("checked_add" | "checked_subtract", [left, right]) => of(left, Operator::Plus, right),
                 ("checked_multiply", [left, right]) => of(left, Operator::Multiply, right),
+                // Spark's functions have their type and the settings in front, and a mode behind.
+                ("spark_add" | "spark_subtract", [_, _, left, right, _]) => of(left, Operator::Plus, right),
+                ("spark_multiply", [_, _, left, right, _]) => of(left, Operator::Multiply, right),
+                ("spark_divide", [_, _, left, right, _]) => of(left, Operator::Divide, right),
+                ("spark_long_as_decimal", [_, _, value]) => self.magnitude(value),
                 _ => None,
             },
             _ => None,

@@ -7,6 +7,8 @@ use datafusion::logical_expr::{Cast, Expr, ExprSchemable, TryCast};
 /// Text of one character is a flag, of which there are few.
 const FLAGS: f64 = 3.0;
 const LARGE_BYTES_MIN: f64 = 256.0;
+/// The share by which the rows may be off that are extrapolated from some of the files.
+const SAMPLED_ROWS_TOLERANCE: f64 = 0.1;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Values {
@@ -16,8 +18,10 @@ pub struct Values {
     pub distinct: f64,
     /// Whether `domain` rests on more than the number of rows.
     pub is_counted: bool,
-    /// The least and the greatest, of numbers and times. No value lies outside.
+    /// The least and the greatest, of numbers and times.
     pub range: Option<(f64, f64)>,
+    /// Whether no value lies outside the range. That of a sample of the files is good for estimates alone.
+    pub is_range_proven: bool,
     pub is_whole: bool,
     /// Whether its table seems to have each value once.
     pub is_unique: bool,
@@ -38,6 +42,7 @@ impl Values {
             distinct: rows,
             is_counted: false,
             range: None,
+            is_range_proven: false,
             is_whole: false,
             is_unique: false,
             nulls: 0.05,
@@ -53,7 +58,10 @@ impl Values {
         values.range =
             bounds.and_then(|(min, max)| number(min).zip(number(max))).filter(|(min, max)| min <= max);
         values.is_whole = data_type.is_integer() || *data_type == DataType::Date32;
-        values.is_unique = values.span() == Some(rows);
+        values.is_range_proven =
+            [&known.min_value, &known.max_value].iter().all(|bound| bound.is_exact() == Some(true));
+        let tolerance = if values.is_range_proven { 0.0 } else { SAMPLED_ROWS_TOLERANCE };
+        values.is_unique = values.span().is_some_and(|span| (span - rows).abs() <= rows * tolerance);
         let bytes = known.byte_size.get_value().map(|bytes| *bytes as f64 / rows);
         values.large_bytes = bytes.filter(|bytes| *bytes >= LARGE_BYTES_MIN).unwrap_or(0.0);
         if let Some(nulls) = known.null_count.get_value() {
@@ -80,6 +88,7 @@ impl Values {
             Expr::Alias(alias) => Self::of_expression(&alias.expr, schema, columns, rows),
             Expr::Literal(value, _) => Self {
                 range: number(value).map(|value| (value, value)),
+                is_range_proven: true,
                 ..Self::unknown(1.0).with_domain(1.0)
             },
             Expr::Cast(Cast { expr, field }) | Expr::TryCast(TryCast { expr, field }) => {
@@ -112,7 +121,9 @@ impl Values {
 
     /// In the rows where it equals the other.
     pub fn equal_to(self, other: Self) -> Self {
-        let shared = self.range.zip(other.range).map(|(a, b)| (a.0.max(b.0), a.1.min(b.1)));
+        let may_narrow = other.is_range_proven || !self.is_range_proven;
+        let shared =
+            self.range.zip(other.range.filter(|_| may_narrow)).map(|(a, b)| (a.0.max(b.0), a.1.min(b.1)));
         Self {
             domain: self.domain.min(other.domain),
             distinct: self.distinct.min(other.distinct),
@@ -131,6 +142,7 @@ impl Values {
             distinct: self.distinct + other.distinct,
             is_counted: self.is_counted && other.is_counted,
             range: self.range.zip(other.range).map(|(a, b)| (a.0.min(b.0), a.1.max(b.1))),
+            is_range_proven: self.is_range_proven && other.is_range_proven,
             is_whole: self.is_whole && other.is_whole,
             is_unique: false,
             nulls: (self.nulls + other.nulls) / 2.0,

@@ -1,6 +1,7 @@
 //! From what the user says of files to a plan that reads them.
 
 mod catalog_partitions;
+mod estimates;
 mod field_ids;
 mod file_index;
 mod keys;

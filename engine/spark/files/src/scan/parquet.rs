@@ -1,13 +1,12 @@
 //! Parquet files. One of them says which columns there are; others may write them in another case, or lack some.
 
-use super::schemas;
+use super::{estimates, schemas};
 use crate::Files;
 use crate::place::{self, Found};
 use crate::typed::Options;
 use arrow::datatypes::{DataType, Field as ArrowField, TimeUnit};
 use datafusion::catalog::Session;
-use datafusion::common::stats::Precision;
-use datafusion::common::{ColumnStatistics, Statistics, project_schema};
+use datafusion::common::{Statistics, project_schema};
 use datafusion::config::TableParquetOptions;
 use datafusion::datasource::file_format::FileFormat;
 use datafusion::datasource::listing::PartitionedFile;
@@ -33,10 +32,8 @@ pub const ROW_METADATA: &str = "org.apache.spark.sql.parquet.row.metadata";
 /// Measurements travel with their files as long as there are no more than so many, one per column.
 const MEASUREMENTS_MAX: usize = 100_000;
 
-/// Of so many files in a store the driver reads the footers, all at once. Of more it reads a sample, and tasks check the others.
+/// Of so many files the driver reads the footers, all at once. Of more it reads a sample, and tasks check the others.
 const FOOTERS_MAX: usize = 64;
-/// On a disk a footer costs no request, only time and memory.
-const DISK_FOOTERS_MAX: usize = 2000;
 const SAMPLED_FOOTERS: usize = 8;
 
 fn format(session: &dyn Session, given: &Options, checks_columns: bool) -> ParquetFileFormat {
@@ -203,20 +200,6 @@ fn unreadable(file: &ObjectMeta, error: &DataFusionError) -> Condition {
         .with("path", file.location.to_string())
 }
 
-/// Estimates for all files from those of a sample. Its bounds say nothing of the other files.
-fn extrapolated(mut statistics: Statistics, sample_bytes: u64, all_bytes: u64) -> Statistics {
-    let factor = all_bytes as f64 / sample_bytes.max(1) as f64;
-    let scaled =
-        |count: Precision<usize>| count.map(|count| ((count as f64 * factor) as usize).max(1)).to_inexact();
-
-    statistics.num_rows = scaled(statistics.num_rows);
-    statistics.total_byte_size = scaled(statistics.total_byte_size);
-    for column in &mut statistics.column_statistics {
-        *column = ColumnStatistics::new_unknown().with_byte_size(scaled(column.byte_size));
-    }
-    statistics
-}
-
 /// A file whose columns fit the table's.
 struct Checked {
     index: usize,
@@ -256,15 +239,13 @@ impl Scan<'_> {
         let masks = masks.collect::<Result<Vec<_>>>()?.into_iter();
         let row_masks = Arc::new(masks.map(|(path, mask)| (path.clone(), mask.clone())).collect());
         // A task would take a column of another type for damage, and ignore the file.
-        let is_disk = self.store == ObjectStoreUrl::local_filesystem();
-        let samples = files.len() > if is_disk { DISK_FOOTERS_MAX } else { FOOTERS_MAX }
-            && !self.options.ignored.corrupt;
+        let samples = files.len() > FOOTERS_MAX && !self.options.ignored.corrupt;
         let format = format(session, &Options { row_masks, ..self.options.clone() }, samples);
         let table = self.table.table_schema();
 
-        let step = if samples { files.len().div_ceil(SAMPLED_FOOTERS) } else { 1 };
+        let read = estimates::sample(files.len(), if samples { SAMPLED_FOOTERS } else { files.len() });
         let measures = session.config().collect_statistics()
-            && (files.len() / step).saturating_mul(table.fields().len()) <= MEASUREMENTS_MAX;
+            && read.len().saturating_mul(table.fields().len()) <= MEASUREMENTS_MAX;
         let check = |index: usize| {
             let file = files.get(index);
             let format = &format;
@@ -275,7 +256,7 @@ impl Scan<'_> {
             }
             .boxed()
         };
-        let checks = stream::iter((0..files.len()).step_by(step)).map(check).boxed();
+        let checks = stream::iter(read).map(check).boxed();
         let checked: Vec<Option<Checked>> = checks.buffered(FOOTERS_MAX).try_collect().await?;
         let checked = Vec::from_iter(checked.into_iter().flatten());
 
@@ -288,7 +269,10 @@ impl Scan<'_> {
         };
         let checked = Checked::list(checked, files.clone());
         let (statistics, files) = match samples {
-            true => (extrapolated(statistics, checked.bytes()?, files.bytes()?), files),
+            true => {
+                let first_partition = self.table.file_schema().fields().len();
+                (estimates::extrapolated(statistics, checked.bytes()?, &files, first_partition)?, files)
+            }
             false => (statistics, checked),
         };
         if files.is_empty() {
