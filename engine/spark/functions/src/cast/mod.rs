@@ -7,7 +7,7 @@ mod rules;
 mod run;
 
 pub(crate) use from_text::decimal as parse_decimal;
-pub(crate) use numbers::{DOUBLE_POWERS, divide_wide, fits, pow10, rescale};
+pub(crate) use numbers::{DOUBLE_POWERS, divide, divide_wide, fits, pow10, rescale};
 pub(crate) use rules::may_lose;
 pub(crate) use run::{run, try_cast};
 

@@ -2,7 +2,7 @@
 
 use super::arithmetic::Arithmetic;
 use crate::call::{Call, Column};
-use crate::cast::{divide_wide, fits, pow10};
+use crate::cast::{self, divide_wide, fits, pow10};
 use crate::error::{self, Fault, Result, engine};
 use crate::text::number;
 use arrow::array::*;
@@ -203,10 +203,17 @@ fn decimal(call: &Call<'_>, operator: Arithmetic, mode: Mode) -> Result<ArrayRef
             _ => Ok(None),
         }
     };
+    let shift = u32::try_from(i32::from(scale) - s1 + s2).ok().filter(|_| operator == Arithmetic::Divide);
+    let factor = shift.and_then(|shift| 10i64.checked_pow(shift));
     let value = |row: usize| -> Result<Option<i128>> {
         let (Some(a), Some(b)) = (left.get(row), right.get(row)) else { return Ok(None) };
         if b == 0 && !matches!(operator, Arithmetic::Add | Arithmetic::Subtract | Arithmetic::Multiply) {
             return by_zero(operator, mode);
+        }
+        if let Some(found) = factor.and_then(|factor| narrow_quotient(a, factor, b))
+            && fits(found, precision)
+        {
+            return Ok(Some(found));
         }
         let (exact, divisor) = compute(operator, (a, s1), (b, s2), i32::from(scale));
         let found =
@@ -226,6 +233,19 @@ fn decimal(call: &Call<'_>, operator: Arithmetic, mode: Mode) -> Result<ArrayRef
         });
     }
     call.make::<Decimal128Type>(value)
+}
+
+/// `value * factor / by`, rounded, if the value has 64 bits. That takes a tenth of the time of a division of 256.
+#[inline]
+fn narrow_quotient(value: i128, factor: i64, by: i128) -> Option<i128> {
+    let scaled = i128::from(i64::try_from(value).ok()?) * i128::from(factor);
+    let (Ok(size), Ok(by_size)) = (u64::try_from(scaled.unsigned_abs()), u64::try_from(by.unsigned_abs()))
+    else {
+        return Some(cast::divide(scaled, by));
+    };
+    let rest = size % by_size;
+    let rounded = i128::from(size / by_size) + i128::from(rest >= by_size - rest);
+    Some(if (scaled < 0) == (by < 0) { rounded } else { -rounded })
 }
 
 /// The exact result times a power of ten that it still has to be divided by, so that it has `scale` digits behind the point.
