@@ -4,10 +4,10 @@
 use super::table::retyped_scan;
 use arrow::datatypes::DataType;
 use datafusion::common::Column;
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Projection, cast};
-use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
+use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 use std::sync::Arc;
 
 /// The plan below is rebuilt for each key, which would take long for a `DISTINCT` over thousands of columns.
@@ -22,36 +22,40 @@ impl OptimizerRule for KeysAsViews {
         "keys_as_views"
     }
 
-    fn apply_order(&self) -> Option<ApplyOrder> {
-        Some(ApplyOrder::BottomUp)
-    }
-
     fn rewrite(&self, plan: LogicalPlan, _: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
-        let grouping = match &plan {
-            LogicalPlan::Aggregate(grouping) if grouping.group_expr.len() <= KEYS_MAX => grouping,
-            _ => return Ok(Transformed::no(plan)),
-        };
-        let (mut input, mut views) = (None, Vec::new());
-        for (at, key) in grouping.group_expr.iter().enumerate() {
-            if let Some(column) = key.try_as_col()
-                && uses(grouping.group_expr.iter().chain(&grouping.aggr_expr), column) == 1
-                && let Some(changed) = with_view(input.as_ref().unwrap_or(&*grouping.input), column)?
-            {
-                input = Some(changed);
-                views.push(at);
-            }
-        }
-        let Some(input) = input else { return Ok(Transformed::no(plan)) };
-        let grouped =
-            Aggregate::try_new(Arc::new(input), grouping.group_expr.clone(), grouping.aggr_expr.clone())?;
-        let as_before = |(at, column): (usize, Column)| match views.contains(&at) {
-            true => cast(column.clone().into(), DataType::Utf8).alias_qualified(column.relation, column.name),
-            false => column.into(),
-        };
-        let columns = grouped.schema.columns().into_iter().enumerate().map(as_before).collect();
-        let grouped = Arc::new(LogicalPlan::Aggregate(grouped));
-        Ok(Transformed::yes(LogicalPlan::Projection(Projection::try_new(columns, grouped)?)))
+        plan.transform_down_with_subqueries(|node| match node {
+            // A join's keys would not reach the scan through the cast above the grouping, which costs more than the copies.
+            LogicalPlan::Join(_) => Ok(Transformed::new(node, false, TreeNodeRecursion::Jump)),
+            _ => with_keys_as_views(node),
+        })
     }
+}
+
+fn with_keys_as_views(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    let grouping = match &plan {
+        LogicalPlan::Aggregate(grouping) if grouping.group_expr.len() <= KEYS_MAX => grouping,
+        _ => return Ok(Transformed::no(plan)),
+    };
+    let (mut input, mut views) = (None, Vec::new());
+    for (at, key) in grouping.group_expr.iter().enumerate() {
+        if let Some(column) = key.try_as_col()
+            && uses(grouping.group_expr.iter().chain(&grouping.aggr_expr), column) == 1
+            && let Some(changed) = with_view(input.as_ref().unwrap_or(&*grouping.input), column)?
+        {
+            input = Some(changed);
+            views.push(at);
+        }
+    }
+    let Some(input) = input else { return Ok(Transformed::no(plan)) };
+    let grouped =
+        Aggregate::try_new(Arc::new(input), grouping.group_expr.clone(), grouping.aggr_expr.clone())?;
+    let as_before = |(at, column): (usize, Column)| match views.contains(&at) {
+        true => cast(column.clone().into(), DataType::Utf8).alias_qualified(column.relation, column.name),
+        false => column.into(),
+    };
+    let columns = grouped.schema.columns().into_iter().enumerate().map(as_before).collect();
+    let grouped = Arc::new(LogicalPlan::Aggregate(grouped));
+    Ok(Transformed::yes(LogicalPlan::Projection(Projection::try_new(columns, grouped)?)))
 }
 
 /// How many of the expressions may look at the column. By its name alone, since a scan's filters are not always qualified.

@@ -17,7 +17,7 @@ const QUERIES: [(&str, bool); 12] = [
     ("SELECT DISTINCT s FROM t", true),
     ("SELECT s, u, count(*) FROM t WHERE u LIKE 'x%' GROUP BY s, u", true),
     ("SELECT upper(s), c FROM (SELECT s, count(*) AS c FROM t GROUP BY s HAVING count(*) > 1)", true),
-    ("SELECT t.n, c FROM t JOIN (SELECT s, count(*) AS c FROM t GROUP BY s) AS g ON g.s = t.s", true),
+    ("SELECT t.n, c FROM t JOIN (SELECT s, count(*) AS c FROM t GROUP BY s) AS g ON g.s = t.s", false),
     ("SELECT s, count(*) FROM t WHERE s <> 'a' GROUP BY s", false),
     ("SELECT s, max(s) FROM t GROUP BY s", false),
     ("SELECT k, max(l) FROM (SELECT s AS k, length(s) AS l FROM t) GROUP BY k", false),
