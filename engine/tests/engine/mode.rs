@@ -12,7 +12,13 @@ const GIB: u64 = 1 << 30;
 #[test]
 fn auto_stages_what_is_large_or_long() {
     let mode = |bytes, cores, memory| {
-        Choice::of(Mode::Auto, Files { scanned: bytes, held: bytes, count: 1 }, cores, memory).mode
+        Choice::of(
+            Mode::Auto,
+            Files { scanned: bytes, held: bytes, held_max: bytes, count: 1 },
+            cores,
+            memory,
+        )
+        .mode
     };
     assert_eq!(mode(GIB, 2, Some(4 * GIB)), Mode::Pipelined);
     assert_eq!(mode(2 * GIB, 2, Some(4 * GIB)), Mode::Staged, "three times what it holds does not fit");
@@ -24,7 +30,10 @@ fn auto_stages_what_is_large_or_long() {
 #[test]
 fn auto_stages_what_may_be_preempted_or_runs_udfs_on_several_executors() {
     let choice = |has_udfs, is_preemptible, executors, scanned| {
-        Choice::for_risk(Risk { has_udfs, is_preemptible, executors }, Files { scanned, held: 0, count: 1 })
+        Choice::for_risk(
+            Risk { has_udfs, is_preemptible, executors },
+            Files { scanned, count: 1, ..Files::default() },
+        )
     };
     assert_eq!(choice(false, false, 3, GIB), None);
     assert_eq!(choice(true, false, 1, GIB), None, "one executor takes all its work along in any mode");
@@ -37,10 +46,10 @@ fn auto_stages_what_may_be_preempted_or_runs_udfs_on_several_executors() {
 
 #[test]
 fn tasks_come_in_whole_waves_and_are_smaller_where_rows_are_held() {
-    let files = Files { scanned: 600 << 20, held: GIB, count: 1 };
+    let files = Files { scanned: 600 << 20, held: 9 * GIB, held_max: GIB, count: 1 };
     assert_eq!(Choice::of(Mode::Staged, files, 2, None).task_bytes(128 << 20, files.scanned, 2), 100 << 20);
     assert_eq!([256, 10].map(|most| files.shuffle_tasks(2, 2, most)), [48, 10]);
-    assert_eq!(Files { held: 0, ..files }.shuffle_tasks(2, 2, 256), 2);
+    assert_eq!(Files { held_max: 0, ..files }.shuffle_tasks(2, 2, 256), 2);
 }
 
 #[test]

@@ -25,14 +25,16 @@ fn tasks(how: Regrouping, planned_tasks: u32, slots: u64, by_producer: &[Vec<u64
 }
 
 #[test]
-fn tasks_with_little_are_merged_while_each_slot_keeps_several() {
+fn a_stage_gets_as_many_tasks_as_its_input_is_worth() {
     let even = |bytes| [vec![bytes; 1024]];
-    assert_eq!(tasks(Regrouping::Tasks, 256, 2, &even(100)), 8);
-    assert_eq!(tasks(Regrouping::Tasks, 256, 200, &even(100)), 256);
-    assert_eq!(tasks(Regrouping::Tasks, 256, 2, &even(8 * MIB)), 256);
     assert_eq!(tasks(Regrouping::Tasks, 256, 40, &even(0)), 1);
+    assert_eq!(tasks(Regrouping::Tasks, 256, 40, &even(10)), 1);
+    assert_eq!(tasks(Regrouping::Tasks, 256, 2, &even(10_000)), 2, "one for each slot");
+    assert_eq!(tasks(Regrouping::Tasks, 256, 200, &even(10_000)), 256);
+    assert_eq!(tasks(Regrouping::Tasks, 256, 2, &even(100_000)), 8, "several for each slot");
+    assert_eq!(tasks(Regrouping::Tasks, 256, 2, &even(8 * MIB)), 256);
 
-    let few_keys = [Vec::from_iter((0..1024).map(|partition| u64::from(partition % 100 == 0)))];
+    let few_keys = [Vec::from_iter((0..1024).map(|partition| u64::from(partition % 100 == 0) * MIB))];
     assert_eq!(tasks(Regrouping::Tasks, 256, 40, &few_keys), 11);
 }
 

@@ -208,6 +208,8 @@ pub struct Files {
     pub scanned: u64,
     /// What has to be in memory at once when all stages run together: see [`held_bytes`].
     pub held: u64,
+    /// The most of that for one operator. Stages that run one after the other do not hold their rows at once.
+    pub held_max: u64,
     pub count: usize,
 }
 
@@ -219,7 +221,7 @@ impl Files {
     /// How many tasks of so many partitions the stages behind shuffles are worth. Compressed files may have far more rows than bytes.
     pub fn shuffle_tasks(self, partitions: usize, slots: usize, most: usize) -> usize {
         stage_tasks(
-            self.held.saturating_mul(EXPANSION),
+            self.held_max.saturating_mul(EXPANSION),
             HELD_BYTES_PER_PARTITION * partitions as u64,
             slots,
             most,
@@ -233,14 +235,20 @@ impl Files {
             count += file_count(node);
             Ok(TreeNodeRecursion::Continue)
         })?;
-        Ok(Self { scanned: scanned_bytes(plan)?, held: held_bytes(plan)?, count })
+        let held = held_bytes(plan)?;
+        Ok(Self {
+            scanned: scanned_bytes(plan)?,
+            held: held.iter().copied().fold(0, u64::saturating_add),
+            held_max: held.into_iter().max().unwrap_or(0),
+            count,
+        })
     }
 }
 
-/// Bytes of files whose rows operators hold until they have seen all of them: hash joins those of the side that they build from,
+/// For each operator, the bytes of files whose rows it holds until it has seen all of them: hash joins those of the side that they build from,
 /// sorts what they sort. An aggregate holds its groups, of which there are mostly fewer. Both can spill, but smaller tasks are faster.
-fn held_bytes(plan: &Arc<dyn ExecutionPlan>) -> Result<u64> {
-    let mut bytes = 0u64;
+fn held_bytes(plan: &Arc<dyn ExecutionPlan>) -> Result<Vec<u64>> {
+    let mut bytes = Vec::new();
     plan.apply(|node| {
         let sort = node.downcast_ref::<SortExec>().filter(|sort| sort.fetch().is_none());
         let held = node.downcast_ref::<HashJoinExec>().map(HashJoinExec::left).or(sort.map(SortExec::input));
@@ -252,9 +260,7 @@ fn held_bytes(plan: &Arc<dyn ExecutionPlan>) -> Result<u64> {
             node.is::<HashJoinExec>() && !node.children()[0].exists(|below| Ok(below.is::<FilterExec>()))?;
         let holds_rows = sort.is_some() || has_many_groups || builds_all;
         let rows = if holds_rows { scanned_rows(node.children()[0]).unwrap_or(0) } else { 0 };
-        bytes = bytes.saturating_add(
-            held.map_or(Ok(0), arriving_bytes)?.max(rows.saturating_mul(ROW_BYTES_MIN) / EXPANSION),
-        );
+        bytes.push(held.map_or(Ok(0), arriving_bytes)?.max(rows.saturating_mul(ROW_BYTES_MIN) / EXPANSION));
         Ok(TreeNodeRecursion::Continue)
     })?;
     Ok(bytes)

@@ -8,6 +8,9 @@ use std::ops::Range;
 
 /// Tasks are merged only as long as each slot still has so many, so that slots end at about the same time.
 const WAVES: u64 = 4;
+/// A slot gets a task for so many bytes, since a join may make far more of them, and a further one only for the larger amount.
+const FIRST_WAVE_BYTES_MIN: u64 = 32 << 10;
+const LATER_WAVE_BYTES_MIN: u64 = 8 << 20;
 /// Beyond this a task's start costs nothing beside its work.
 const MERGED_BYTES_MAX: u64 = 16 << 20;
 /// A writer gets at least this part of the bytes that a task may have, however many slots are idle.
@@ -135,8 +138,11 @@ fn sum(bytes: &[u64]) -> u64 {
 
 fn merged_tasks(measured: Measured<'_>, per_task: u32) -> Vec<Group> {
     let sizes = Vec::from_iter(measured.partition_bytes.chunks(per_task as usize).map(sum));
-    let target =
-        (sum(&sizes) / (WAVES * measured.slots.max(1))).min(MERGED_BYTES_MAX).min(measured.task_bytes);
+    let total = sum(&sizes);
+    let slots = measured.slots.max(1);
+    let waves = (total / (slots * LATER_WAVE_BYTES_MIN)).clamp(1, WAVES);
+    let tasks = (waves * slots).min(total / FIRST_WAVE_BYTES_MIN).max(1);
+    let target = total.div_ceil(tasks).min(MERGED_BYTES_MAX).min(measured.task_bytes);
     let group = |tasks: Range<u32>| Group {
         partitions: tasks.start * per_task..tasks.end * per_task,
         producers: None,
