@@ -97,8 +97,17 @@ async fn groups_are_the_same_whatever_the_effort() {
     }
 }
 
+#[tokio::test]
+async fn a_key_that_a_filter_has_made_constant_is_a_key_like_others() {
+    let query = "SELECT few, many, count(*) FROM t WHERE few = 1 GROUP BY few, many";
+    let context = context();
+    let [plan, _] = replaced(&context, query).await;
+    let found = collect(plan, context.task_ctx()).await.unwrap();
+    assert!(sorted_rows(&found) == sorted_rows(&context.sql(query).await.unwrap().collect().await.unwrap()));
+}
+
 /// Dense and sparse numbers, the ends of their range, keys that share a word, and texts that outgrow their words.
-const KEYS: [&str; 12] = [
+const KEYS: [&str; 16] = [
     "sorted",
     "9000 - sorted",
     "scattered",
@@ -111,6 +120,10 @@ const KEYS: [&str; 12] = [
     "arrow_cast(repeat('x', sorted / 20) || many, 'Utf8View')",
     "arrow_cast(left(text, many % 17), 'Utf8'); sorted",
     "text; many || text; sorted; few; many",
+    "arrow_cast(repeat('digest', 11) || sorted, 'Utf8')",
+    "repeat('x', sorted / 10) || nullif(many, CASE WHEN sorted > 900 THEN 7 END); text",
+    "arrow_cast(repeat('a', 50 + many % 3), 'Utf8'); left('aab', many % 4); CAST(few AS TINYINT); many > 9; sorted",
+    "few > 0; sorted",
 ];
 
 /// The table with these keys as `k0`, `k1` and so on, and their names.
@@ -165,6 +178,31 @@ async fn final_groups_are_the_same_in_memory_and_in_buckets() {
         }
     }
     assert!(most_spills >= 2 * (8 + 64), "each level divides the keys anew");
+}
+
+#[tokio::test]
+async fn grouping_sets_are_made_from_the_groups_of_larger_ones() {
+    let context = context();
+    for (sets, rows, rows_out) in [
+        ("ROLLUP (few, text, many)", "t", 3000..6000),
+        ("CUBE (few, text)", "t", 60..140),
+        // The finest set leaves each row as it is.
+        ("ROLLUP (few, repeat(text, 9), scattered)", "t", ROWS..ROWS + 140),
+        ("GROUPING SETS ((few), (text), (few), (), ())", "t", 20..50),
+        ("GROUPING SETS ((CAST(many AS DOUBLE), few), (few))", "t", 1500..2500),
+        ("ROLLUP (few, text)", "t WHERE many < 0", 1..3),
+        ("GROUPING SETS ((few), (text))", "t WHERE many < 0", 0..1),
+    ] {
+        let all = "count(*), sum(many), min(text), sum(sorted) FILTER (WHERE many > 9)";
+        let query = format!("SELECT few, grouping(few), {all} FROM {rows} GROUP BY {sets}");
+        let [plan, ours] = replaced(&context, &query).await;
+        let found = collect(plan, context.task_ctx()).await.unwrap();
+        let expected = context.sql(&query).await.unwrap().collect().await.unwrap();
+        assert!(sorted_rows(&found) == sorted_rows(&expected), "{query}");
+
+        let rows = ours.metrics().unwrap().output_rows().unwrap_or(0);
+        assert!(rows_out.contains(&rows), "{sets}: {rows}");
+    }
 }
 
 /// So many keys leave a slot few bits of their hashes, which other keys then share.

@@ -116,8 +116,9 @@ impl<'t> Generator<'t> {
         }
         let mut rest = joined.sql();
         if !keys.is_empty() {
+            let sets = [(8, "{} GROUP BY {}"), (1, "{} GROUP BY ROLLUP ({})"), (1, "{} GROUP BY CUBE ({})")];
             rest = sql(
-                "{} GROUP BY {}",
+                self.choices.weighted(&sets),
                 &[rest, Sql::join(&keys.iter().map(Column::sql).collect::<Vec<_>>(), ", ")],
             );
         }
@@ -207,6 +208,7 @@ impl<'t> Generator<'t> {
             "FROM {} a WHERE a.n = (SELECT max(n) FROM {} b)",
             "FROM {} a WHERE a.n * 50 > (SELECT sum(n) FROM {} b)",
             "FROM {} a JOIN {} b ON a.k = b.k",
+            "FROM {} a JOIN {} b ON a.n = b.n WHERE a.k < 9 AND b.k BETWEEN 5 AND 30",
             "FROM {} a JOIN {} b ON a.k = b.k + 1 WHERE b.n > 1",
             "FROM {} a LEFT JOIN {} b ON a.k = b.k AND b.n % 2 = 0 WHERE a.k % 3 <> 0",
             "FROM {} a WHERE a.k IN (SELECT k FROM {} b WHERE b.n > 2)",

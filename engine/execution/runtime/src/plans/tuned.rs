@@ -44,6 +44,7 @@ impl TunedExec {
     pub fn rules(&self) -> impl Iterator<Item = Rule> {
         let all = [
             (Rule::FastAggregation, self.how.aggregation),
+            (Rule::FastRollup, self.how.aggregation && has_grouping_sets(&self.input)),
             (Rule::NarrowDecimals, self.how.decimals),
             (Rule::FastWindows, self.how.windows),
             (Rule::FastSort, self.how.sort),
@@ -65,8 +66,9 @@ pub fn tuned(plan: Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Result<Ar
             how.decimals =
                 has_decimals(projection.expr().iter().map(|column| Arc::clone(&column.expr)).collect());
         } else if let Some(aggregate) = node.downcast_ref::<AggregateExec>() {
-            how.aggregation =
-                is_on(Rule::FastAggregation, options) && WordAggregateExec::can_replace(aggregate);
+            how.aggregation = is_on(Rule::FastAggregation, options)
+                && (!has_grouping_sets(&node) || is_on(Rule::FastRollup, options))
+                && WordAggregateExec::can_replace(aggregate);
             how.decimals = how.aggregation
                 && *aggregate.mode() == AggregateMode::Partial
                 && has_decimals(aggregate.aggr_expr().iter().flat_map(|call| call.expressions()).collect());
@@ -89,6 +91,10 @@ pub fn tuned(plan: Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Result<Ar
         })
     })
     .data()
+}
+
+fn has_grouping_sets(node: &Arc<dyn ExecutionPlan>) -> bool {
+    node.downcast_ref::<AggregateExec>().is_some_and(|aggregate| aggregate.group_expr().has_grouping_set())
 }
 
 /// Whether a partitioned join's dynamic filter may reach a scan of its own stage. Only DataFusion's join fills that in.

@@ -18,11 +18,11 @@ pub struct Groups {
 }
 
 impl Groups {
-    pub fn new(work: &Arc<Work>, batch_rows: usize) -> Result<Self> {
+    pub fn new(work: &Arc<Work>, key_schema: &SchemaRef, batch_rows: usize) -> Result<Self> {
         Ok(Self {
             work: Arc::clone(work),
             batch_rows,
-            keys: GroupKeys::new(&work.key_schema)?,
+            keys: GroupKeys::new(key_schema)?,
             accumulators: accumulators(work)?,
         })
     }

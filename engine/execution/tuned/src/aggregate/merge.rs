@@ -44,7 +44,7 @@ impl Merge {
         let budget = self.spills.budget();
         let calls = self.plan.work.functions.iter().map(|function| &function.call);
         let unspillable = must_fit(one_group_of(calls), &self.spills.context);
-        let mut groups = Groups::new(&self.plan.work, self.spills.batch_size())?;
+        let mut groups = Groups::new(&self.plan.work, &self.plan.work.key_schema, self.spills.batch_size())?;
         let mut buckets = Vec::new();
 
         while let Some(batch) = states.try_next().await? {

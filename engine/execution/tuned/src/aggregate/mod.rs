@@ -1,10 +1,12 @@
-//! Either half of a grouping, on [keys of a few words](crate::keys).
+//! Either half of a grouping, on [packed keys](crate::keys).
 
 mod groups;
 mod merge;
 mod partial;
+mod sets;
 
 use crate::decimals::narrow;
+use crate::fallback::{self, Batches};
 use arrow::datatypes::SchemaRef;
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -14,10 +16,10 @@ use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode, aggregate_expressions};
 use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::physical_plan::{
-    DisplayAs, DisplayFormatType, ExecutionPlan, InputOrderMode, PlanProperties,
-};
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use firesteel_operators::{in_time_slices, one_input};
+use futures::{StreamExt, TryStreamExt, stream};
+use sets::KeySet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -26,11 +28,14 @@ struct Function {
     /// In the second half, the columns of its state.
     arguments: Vec<PhysicalExprRef>,
     filter: Option<PhysicalExprRef>,
+    state_columns: usize,
 }
 
 struct Work {
     keys: Vec<PhysicalExprRef>,
     key_schema: SchemaRef,
+    /// Of the first half. The first has all keys.
+    sets: Vec<KeySet>,
     functions: Vec<Function>,
     schema: SchemaRef,
 }
@@ -61,10 +66,10 @@ impl WordAggregateExec {
             _ => false,
         };
         suits_mode
-            && aggregate.group_expr().is_single()
+            && (keys.is_single() || *aggregate.mode() == AggregateMode::Partial)
             && !aggregate.group_expr().is_empty()
             && aggregate.limit_options().is_none()
-            && *aggregate.input_order_mode() == InputOrderMode::Linear
+            // A key that a filter has made constant counts as sorted, but promises no order.
             && aggregate.properties().output_ordering().is_none()
     }
 
@@ -80,11 +85,13 @@ impl WordAggregateExec {
         let functions =
             calls.iter().zip(arguments).zip(aggregate.filter_expr()).map(|((call, arguments), filter)| {
                 let arguments = arguments.into_iter().map(argument).collect::<Result<_>>()?;
-                Ok(Function { call: Arc::clone(call), arguments, filter: filter.clone() })
+                let state_columns = call.state_fields()?.len();
+                Ok(Function { call: Arc::clone(call), arguments, filter: filter.clone(), state_columns })
             });
         let work = Work {
             keys: aggregate.group_expr().input_exprs(),
             key_schema: aggregate.group_expr().group_schema(&input)?,
+            sets: sets::key_sets(aggregate.group_expr())?,
             functions: functions.collect::<Result<_>>()?,
             schema: aggregate.schema(),
         };
@@ -94,6 +101,24 @@ impl WordAggregateExec {
             planned: Arc::new(aggregate.clone()),
             is_partial: *aggregate.mode() == AggregateMode::Partial,
             metrics: ExecutionPlanMetricsSet::new(),
+        })
+    }
+
+    /// Without a row, a grouping set without keys still has its group. DataFusion's operator makes that.
+    fn first_half(&self, mut input: Batches, partition: usize, context: Arc<TaskContext>) -> Batches {
+        let this = self.clone();
+        fallback::deferred(async move {
+            while let Some(first) = input.try_next().await? {
+                if first.num_rows() > 0 {
+                    let input = stream::iter([Ok(first)]).chain(input).boxed();
+                    return sets::Groupings::start(this.work, input, &context, &this.metrics, partition);
+                }
+            }
+            if this.work.sets.iter().all(|set| !set.keys.is_empty()) {
+                return Ok(stream::empty().boxed());
+            }
+            let planned = fallback::over(&this.planned, partition, stream::empty().boxed())?;
+            fallback::execute(planned.as_ref(), partition, context, &this.metrics)
         })
     }
 
@@ -125,9 +150,7 @@ impl ExecutionPlan for WordAggregateExec {
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         let input = self.input.execute(partition, Arc::clone(&context))?;
         let rows = match self.is_partial {
-            true => {
-                partial::Grouping::start(Arc::clone(&self.work), input, &context, &self.metrics, partition)?
-            }
+            true => self.first_half(Box::pin(input), partition, context),
             false => merge::Merge::new(self, partition, context).results(Box::pin(input)),
         };
         Ok(in_time_slices(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows))))

@@ -3,15 +3,12 @@
 
 use super::Work;
 use super::groups::Groups;
-use crate::fallback::Batches;
 use arrow::array::{ArrayRef, AsArray, RecordBatch};
+use arrow::datatypes::{Schema, SchemaRef};
 use datafusion::error::Result;
+use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
-use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExprRef;
-use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet};
-use futures::{StreamExt, stream};
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// The trial goes on while there seem to be no more than so many distinct keys for each of its rows.
@@ -52,10 +49,19 @@ impl Effort {
     }
 }
 
+/// What the aggregates of a batch of keys are made of.
+#[derive(Clone, Copy)]
+pub enum Values<'a> {
+    /// Their arguments follow from these rows.
+    Rows(&'a RecordBatch),
+    /// The columns of their states, from a grouping by more keys.
+    States(&'a [ArrayRef]),
+}
+
 pub struct Grouping {
     work: Arc<Work>,
-    /// `None` once it has ended.
-    input: Option<SendableRecordBatchStream>,
+    /// Its keys, then each function's state.
+    schema: SchemaRef,
     groups: Groups,
     /// The group of each row of the batch.
     numbers: Vec<usize>,
@@ -63,25 +69,22 @@ pub struct Grouping {
     seen: Seen,
     /// The rows before the effort is questioned, and what it has to be worth.
     trial: (usize, f64),
-    ready: VecDeque<RecordBatch>,
+    /// What it has handed on.
+    pub ready: Vec<RecordBatch>,
     batch_rows: usize,
     memory: MemoryReservation,
-    metrics: BaselineMetrics,
 }
 
 impl Grouping {
-    pub fn start(
-        work: Arc<Work>,
-        input: SendableRecordBatchStream,
-        context: &TaskContext,
-        metrics: &ExecutionPlanMetricsSet,
-        partition: usize,
-    ) -> Result<Batches> {
+    pub fn new(work: &Arc<Work>, keys: Schema, context: &TaskContext, partition: usize) -> Result<Self> {
         let options = &context.session_config().options().execution;
+        let batch_rows = context.session_config().batch_size();
         let consumer = MemoryConsumer::new(format!("PartialAggregate[{partition}]")).with_can_spill(true);
-        let grouping = Self {
-            input: Some(input),
-            groups: Groups::new(&work, context.session_config().batch_size())?,
+        let states = &work.schema.fields()[work.key_schema.fields().len()..];
+        Ok(Self {
+            work: Arc::clone(work),
+            schema: Arc::new(Schema::new([keys.fields(), states].concat())),
+            groups: Groups::new(work, &Arc::new(keys), batch_rows)?,
             numbers: Vec::new(),
             effort: Effort::LookUp,
             seen: Seen::default(),
@@ -89,59 +92,23 @@ impl Grouping {
                 options.skip_partial_aggregation_probe_rows_threshold,
                 options.skip_partial_aggregation_probe_ratio_threshold,
             ),
-            ready: VecDeque::new(),
-            batch_rows: context.session_config().batch_size(),
+            ready: Vec::new(),
+            batch_rows,
             memory: consumer.register(context.memory_pool()),
-            metrics: BaselineMetrics::new(metrics, partition),
-            work,
-        };
-        let next = |mut this: Box<Self>| async { Ok(this.next().await?.map(|batch| (batch, this))) };
-        Ok(stream::try_unfold(Box::new(grouping), next).boxed())
+        })
     }
 
-    async fn next(&mut self) -> Result<Option<RecordBatch>> {
-        loop {
-            if let Some(batch) = self.ready.pop_front() {
-                self.metrics.record_output(batch.num_rows());
-                return Ok(Some(batch));
-            }
-            let Some(input) = &mut self.input else { return Ok(None) };
-            let (batch, compute) = (input.next().await.transpose()?, self.metrics.elapsed_compute().clone());
-            let _timer = compute.timer();
-            match batch {
-                Some(batch) => self.add(&batch)?,
-                None => {
-                    self.input = None;
-                    self.hand_on()?;
-                }
-            }
-        }
-    }
-
-    fn add(&mut self, batch: &RecordBatch) -> Result<()> {
-        if batch.num_rows() == 0 {
-            return Ok(());
-        }
-        let work = Arc::clone(&self.work);
-        let array = |expr: &PhysicalExprRef| expr.evaluate(batch)?.into_array(batch.num_rows());
-        let mut columns = work.keys.iter().map(array).collect::<Result<Vec<_>>>()?;
-        if self.effort != Effort::Nothing {
-            self.find_groups(&columns)?;
-        }
-        let count = self.groups.keys.len();
-        for (function, accumulator) in work.functions.iter().zip(&mut self.groups.accumulators) {
-            let arguments = function.arguments.iter().map(array).collect::<Result<Vec<_>>>()?;
-            let filter = function.filter.as_ref().map(array).transpose()?;
-            let filter = filter.as_ref().map(|filter| filter.as_boolean());
-            match self.effort {
-                Effort::Nothing => columns.extend(accumulator.convert_to_state(&arguments, filter)?),
-                _ => accumulator.update_batch(&arguments, &self.numbers, filter, count)?,
-            }
-        }
+    /// For at least one row.
+    pub fn add(&mut self, keys: Vec<ArrayRef>, values: Values<'_>) -> Result<()> {
         if self.effort == Effort::Nothing {
             self.memory.free();
-            return self.push(columns);
+            let states = self.aggregate(values)?;
+            return self.push([keys, states].concat());
         }
+        self.find_groups(&keys)?;
+        self.aggregate(values)?;
+
+        let count = self.groups.keys.len();
         let (_, worth) = self.trial;
         let is_full = self.effort == Effort::Neighbours && count >= self.batch_rows;
         let effort = if is_full || self.has_trial_ended() {
@@ -158,10 +125,39 @@ impl Grouping {
         Ok(())
     }
 
+    /// Adds the values to their groups. Where no effort is made, it gives a state for each row instead.
+    fn aggregate(&mut self, values: Values<'_>) -> Result<Vec<ArrayRef>> {
+        let count = self.groups.keys.len();
+        let functions = self.work.functions.iter().zip(&mut self.groups.accumulators);
+        let mut of_rows = Vec::new();
+        match values {
+            Values::States(states) if self.effort == Effort::Nothing => of_rows.extend_from_slice(states),
+            Values::States(mut states) => {
+                for (function, accumulator) in functions {
+                    let own = states.split_off(..function.state_columns).unwrap_or_default();
+                    accumulator.merge_batch(own, &self.numbers, count)?;
+                }
+            }
+            Values::Rows(batch) => {
+                let array = |expr: &PhysicalExprRef| expr.evaluate(batch)?.into_array(batch.num_rows());
+                for (function, accumulator) in functions {
+                    let arguments = function.arguments.iter().map(array).collect::<Result<Vec<_>>>()?;
+                    let filter = function.filter.as_ref().map(array).transpose()?;
+                    let filter = filter.as_ref().map(|filter| filter.as_boolean());
+                    match self.effort {
+                        Effort::Nothing => of_rows.extend(accumulator.convert_to_state(&arguments, filter)?),
+                        _ => accumulator.update_batch(&arguments, &self.numbers, filter, count)?,
+                    }
+                }
+            }
+        }
+        Ok(of_rows)
+    }
+
     /// Many keys take long to repeat. That is not worth waiting for if states are lists, which grow with their rows.
     fn has_trial_ended(&self) -> bool {
         let ((rows, _), keys) = (self.trial, &self.groups.keys);
-        let will_pay = keys.are_words()
+        let will_pay = keys.are_packed()
             && self.effort == Effort::LookUp
             && !self.work.schema.fields().iter().any(|field| field.data_type().is_nested())
             && self.seen.distinct_keys(keys.len()) <= KEYS_PER_TRIAL_ROW * rows as f64;
@@ -179,7 +175,7 @@ impl Grouping {
             _ => keys.intern(columns, numbers)?,
         }
         self.seen.rows += numbers.len();
-        self.seen.runs += match keys.are_words() {
+        self.seen.runs += match keys.are_packed() {
             true => 1 + numbers.iter().zip(&numbers[1..]).filter(|(one, next)| one != next).count(),
             false => numbers.len(),
         };
@@ -187,14 +183,14 @@ impl Grouping {
     }
 
     /// The reservation stays until the next batch: what is ready is as large.
-    fn hand_on(&mut self) -> Result<()> {
+    pub fn hand_on(&mut self) -> Result<()> {
         self.seen = Seen::default();
-        self.ready.extend(self.groups.take_states(&self.work.schema)?);
+        self.ready.extend(self.groups.take_states(&self.schema)?);
         Ok(())
     }
 
     fn push(&mut self, columns: Vec<ArrayRef>) -> Result<()> {
-        let all = RecordBatch::try_new(Arc::clone(&self.work.schema), columns)?;
+        let all = RecordBatch::try_new(Arc::clone(&self.schema), columns)?;
         let firsts = (0..all.num_rows()).step_by(self.batch_rows);
         self.ready.extend(firsts.map(|first| all.slice(first, self.batch_rows.min(all.num_rows() - first))));
         Ok(())

@@ -1,6 +1,6 @@
 //! The build side of a join.
 
-use crate::keys::{GROUPS_MAX, Layout, MISSING, WordTable};
+use crate::keys::{GROUPS_MAX, Layout, MISSING, RowLayout, RowTable, WordTable};
 use arrow::array::{ArrayRef, BooleanArray, RecordBatch};
 use arrow::buffer::{BooleanBuffer, NullBuffer};
 use arrow::compute::filter_record_batch;
@@ -32,10 +32,65 @@ pub struct BuildSide {
     pub rows: RecordBatch,
     pub row_bytes: usize,
     keys: Vec<ArrayRef>,
-    layout: Layout,
-    table: WordTable,
+    table: KeyTable,
     /// Without them a key's group is its row.
     pub duplicates: Option<Duplicates>,
+}
+
+enum KeyTable {
+    Words(Layout, WordTable),
+    Rows(RowLayout, RowTable),
+}
+
+impl KeyTable {
+    /// Empty, and with room for these keys. `reserve` hears how many bytes that takes. `None` if the keys suit no table of ours.
+    fn for_keys(keys: &[ArrayRef], reserve: impl FnOnce(usize)) -> Result<Option<Self>> {
+        let count = keys[0].len();
+        let types = || keys.iter().map(|key| key.data_type().clone());
+        if let Some(layout) = Layout::new(types()).and_then(|layout| layout.widened(keys)) {
+            let mut table = WordTable::new(layout.width);
+            for part in parts(keys).filter(|_| layout.width == 1) {
+                table.see(&layout.pack(&part)?);
+            }
+            reserve(table.size_for(count));
+            table.reserve(count);
+            return Ok(Some(Self::Words(layout, table)));
+        }
+
+        let Some(layout) = RowLayout::new(types()) else { return Ok(None) };
+        let bytes = layout.packed_bytes(keys);
+        reserve(RowTable::size_for(count, bytes));
+        let mut table = RowTable::new();
+        table.reserve(count, bytes);
+        Ok(Some(Self::Rows(layout, table)))
+    }
+
+    /// Gives the number of groups that there are now.
+    fn intern(&mut self, keys: &[ArrayRef], groups: &mut Vec<usize>) -> Result<usize> {
+        match self {
+            Self::Words(layout, table) => {
+                table.intern(&layout.pack(keys)?, groups);
+                Ok(table.len())
+            }
+            Self::Rows(layout, table) => {
+                table.intern(&layout.pack(keys)?, groups);
+                Ok(table.len())
+            }
+        }
+    }
+
+    fn find(&self, keys: &[ArrayRef]) -> Result<Vec<usize>> {
+        Ok(match self {
+            Self::Words(layout, table) => table.find(&layout.pack(keys)?),
+            Self::Rows(layout, table) => table.find(&layout.pack(keys)?),
+        })
+    }
+}
+
+fn parts(keys: &[ArrayRef]) -> impl Iterator<Item = Vec<ArrayRef>> {
+    let count = keys[0].len();
+    let part = move |first| keys.iter().map(|key| key.slice(first, PACKED_ROWS.min(count - first))).collect();
+    (0..count).step_by(PACKED_ROWS).map(part)
 }
 
 pub struct Duplicates {
@@ -59,7 +114,7 @@ impl Duplicates {
 }
 
 impl BuildSide {
-    /// `None` if no row can match, or the keys are no few words. `memory` has had room for the table, and gets its size.
+    /// `None` if no row can match, or the keys suit no table of ours. `memory` has had room for the table, and gets its size.
     pub fn new(
         mut rows: RecordBatch,
         keys: &[PhysicalExprRef],
@@ -71,38 +126,29 @@ impl BuildSide {
             rows = filter_record_batch(&rows, &has_key)?;
             keys = keys.iter().map(|key| arrow::compute::filter(key, &has_key)).collect::<Result<_, _>>()?;
         }
-        let (count, narrowest) =
-            (rows.num_rows(), Layout::new(keys.iter().map(|key| key.data_type().clone())));
-        let Some(layout) =
-            narrowest.and_then(|layout| layout.widened(&keys)).filter(|_| (1..GROUPS_MAX).contains(&count))
-        else {
+        let count = rows.num_rows();
+        if keys.is_empty() || !(1..GROUPS_MAX).contains(&count) {
             return Ok(None);
-        };
-        let packed = (0..count).step_by(PACKED_ROWS).map(|first| {
-            layout.pack(
-                &keys.iter().map(|key| key.slice(first, PACKED_ROWS.min(count - first))).collect::<Vec<_>>(),
-            )
-        });
-        let (mut table, mut groups) = (WordTable::new(layout.width), Vec::new());
-        if layout.width == 1 {
-            packed.clone().try_for_each(|words| words.map(|words| table.see(&words)))?;
         }
-        memory.resize(get_record_batch_memory_size(&rows) + table.size_for(count));
-        table.reserve(count);
+        let reserve = |table_bytes| memory.resize(get_record_batch_memory_size(&rows) + table_bytes);
+        let Some(mut table) = KeyTable::for_keys(&keys, reserve)? else { return Ok(None) };
+
+        let mut groups = Vec::new();
         let mut of_rows = Vec::with_capacity(count);
-        for words in packed {
-            table.intern(&words?, &mut groups);
+        let mut distinct = 0;
+        for part in parts(&keys) {
+            distinct = table.intern(&part, &mut groups)?;
             of_rows.extend(groups.iter().map(|group| *group as u32));
         }
-        let has_duplicates = table.len() < count;
-        memory.grow(if has_duplicates { (count + table.len()) * size_of::<u32>() } else { 0 });
-        let duplicates = has_duplicates.then(|| Duplicates::new(&of_rows, table.len()));
-        Ok(Some(Self { row_bytes: repeated_row_bytes(&rows), rows, keys, layout, table, duplicates }))
+        let has_duplicates = distinct < count;
+        memory.grow(if has_duplicates { (count + distinct) * size_of::<u32>() } else { 0 });
+        let duplicates = has_duplicates.then(|| Duplicates::new(&of_rows, distinct));
+        Ok(Some(Self { row_bytes: repeated_row_bytes(&rows), rows, keys, table, duplicates }))
     }
 
     /// Each key's group, or [`MISSING`].
     pub fn find(&self, keys: &[ArrayRef]) -> Result<Vec<usize>> {
-        let mut groups = self.table.find(&self.layout.pack(keys)?);
+        let mut groups = self.table.find(keys)?;
         if let Some(nulls) = null_keys(keys) {
             (!nulls.inner()).set_indices().for_each(|row| groups[row] = MISSING);
         }

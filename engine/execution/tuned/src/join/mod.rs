@@ -1,4 +1,4 @@
-//! A hash join that spills. A build side that fits goes into a table of [keys of a few words](crate::keys), or else to
+//! A hash join that spills. A build side that fits goes into a table of [packed keys](crate::keys), or else to
 //! DataFusion's join. One that does not is [partitioned on disk](grace).
 
 mod broadcast;
@@ -13,7 +13,7 @@ pub use broadcast::{BroadcastCache, BroadcastNames, TaskBroadcasts};
 pub(crate) use range::RangeJoin;
 
 use crate::fallback::{self, Batches};
-use crate::keys::Layout;
+use crate::keys::RowLayout;
 use crate::spill::{Budget, Gathered, Spills};
 use arrow::compute::concat_batches;
 use arrow::datatypes::DataType;
@@ -101,8 +101,10 @@ impl SpillingJoinExec {
     pub fn suits_words(join: &HashJoinExec) -> bool {
         let pays = match join.partition_mode() {
             PartitionMode::Partitioned => true,
-            // A small table of numbers is as fast in DataFusion's.
-            PartitionMode::CollectLeft => key_types(join).iter().any(DataType::is_string),
+            // A small table of single numbers is as fast in DataFusion's.
+            PartitionMode::CollectLeft => {
+                join.on().len() > 1 || key_types(join).iter().any(DataType::is_string)
+            }
             PartitionMode::Auto => false,
         };
         pays && Self::can_use_words(join)
@@ -114,7 +116,7 @@ impl SpillingJoinExec {
             && join.fetch().is_none()
             && !join.null_aware
             && join.null_equality() == NullEquality::NullEqualsNothing
-            && Layout::new(key_types(join)).is_some()
+            && RowLayout::new(key_types(join)).is_some()
     }
 
     /// `uses_words` is for one that [suits](Self::suits_words) them.

@@ -11,7 +11,7 @@ pub const MISSING: usize = usize::MAX;
 /// Of groups, and of rows that are added at once: slots have 32 bits.
 pub const GROUPS_MAX: usize = 1 << 29;
 /// What one pass loads for so many rows stays in the first cache for the next.
-const BLOCK_ROWS: usize = 256;
+pub(super) const BLOCK_ROWS: usize = 256;
 /// Keys of so many words in all are in a near cache anyway.
 const CACHED_WORDS: usize = 1 << 12;
 /// Single words are not hashed if their range has no more than so many values for each key,
@@ -232,7 +232,7 @@ impl WordTable {
 }
 
 /// At most half are taken. Where memory does not count it is a quarter, so that the first try is nearly always right.
-fn hashed_slots(keys: usize) -> usize {
+pub(super) fn hashed_slots(keys: usize) -> usize {
     (2 * keys).max((4 * keys).min(1 << 18)).next_power_of_two()
 }
 
@@ -246,7 +246,7 @@ fn hashes_with_cached_slots<const WIDTH: usize>(slots: &[u32], block: &[[u64; WI
 
 /// The slot and the number of the first group with this hash's tag that is `wanted`, or a free slot and [`MISSING`].
 #[inline(always)]
-fn search(slots: &[u32], hash: u64, wanted: impl Fn(usize) -> bool) -> (usize, usize) {
+pub(super) fn search(slots: &[u32], hash: u64, wanted: impl Fn(usize) -> bool) -> (usize, usize) {
     let mask = slots.len().wrapping_sub(1);
     let mut at = (hash >> 32) as usize & mask;
     while slots[at] != 0 {
@@ -260,7 +260,7 @@ fn search(slots: &[u32], hash: u64, wanted: impl Fn(usize) -> bool) -> (usize, u
 }
 
 #[inline]
-fn tag(hash: u64, mask: usize) -> u32 {
+pub(super) fn tag(hash: u64, mask: usize) -> u32 {
     hash as u32 & !(mask as u32)
 }
 
