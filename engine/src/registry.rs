@@ -2,23 +2,28 @@
 //! process all build their sessions from it. [`crate::rules`] has the rules of planning.
 
 use crate::spark;
+use datafusion::catalog::TableProvider;
 use datafusion::execution::SessionStateBuilder;
 use datafusion_distributed::DistributedExt;
 use firesteel_common::settings::{TEST_FUNCTIONS, TEST_SPILL_ALWAYS};
 use firesteel_jdbc::JdbcFormat;
-use firesteel_operators::OperatorCodec;
+use firesteel_operators::{OperatorCodec, PrunableColumns, PrunableFiles};
 use firesteel_parquet::ParquetCodec;
 use firesteel_runtime::codec::PlanCodec;
+use firesteel_runtime::tables::table::FileTable;
 use firesteel_runtime::tables::write::FileType;
 use firesteel_runtime::{session, tables, test_functions};
 use firesteel_sources::Registry;
 use firesteel_sources::columnar::ArrowFiles;
+use firesteel_sources::table::FormatTable;
 use firesteel_spark_connectors as connectors;
+use firesteel_spark_files::scan::FilesTable;
 use firesteel_spark_files::{FILES_CODEC, FileFormat};
 use firesteel_spark_functions as functions;
 use firesteel_spark_lakes::lake;
 use firesteel_spark_python::{PythonCodec, python_tasks};
 use firesteel_spark_session::connector::Connectors;
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -65,6 +70,7 @@ pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {
     registry.add_task_functions(spark_functions);
     registry.add_planning(tables::factory::register);
     registry.add_planning(spark_task_counts);
+    registry.add_planning(with_prunable_columns);
     registry.add_planning(crate::catalog::install);
     registry.set_rules(crate::rules::with_rules);
     if TEST_FUNCTIONS.read(conf) == Ok(true) {
@@ -98,4 +104,19 @@ fn spark_task_counts(builder: SessionStateBuilder) -> SessionStateBuilder {
     builder
         .with_distributed_desired_task_count_handler(python_tasks)
         .with_distributed_desired_task_count_handler(firesteel_spark_streaming::state_tasks)
+}
+
+fn with_prunable_columns(mut builder: SessionStateBuilder) -> SessionStateBuilder {
+    builder.config().get_or_insert_default().set_extension(Arc::new(PrunableColumns(prunable_by)));
+    builder
+}
+
+fn prunable_by(table: &dyn TableProvider, column: &str) -> Option<PrunableFiles> {
+    let table = table as &dyn Any;
+    if let Some(files) = table.downcast_ref::<FilesTable>() {
+        return files.prunable_by(column);
+    }
+    let is_partition = table.downcast_ref::<FileTable>().is_some_and(|table| table.is_partitioned_by(column))
+        || table.downcast_ref::<FormatTable>().is_some_and(|table| table.is_partitioned_by(column));
+    is_partition.then_some(PrunableFiles::Unlisted)
 }

@@ -48,7 +48,7 @@ impl InProcess {
     async fn assert_same_rows(&mut self, query: &str) -> bool {
         let state = self.0.clone();
         let plan = state.create_logical_plan(&format!("{ROWS} {query}")).await.unwrap();
-        let plan = optimized(&state, &plan, Sharing::Required).await.unwrap().plan;
+        let plan = optimized(&state, &plan, Sharing::Required, None).await.unwrap().plan;
         let expected = sorted_rows(&self.rows(&plan).await);
 
         let split = SkewPlanner {

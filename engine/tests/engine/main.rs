@@ -33,6 +33,7 @@ mod pipelined;
 mod plan;
 mod progress;
 mod promised;
+mod pruning;
 mod reads;
 mod rules;
 mod script;

@@ -27,10 +27,12 @@ use firesteel_engine::settings::Settings;
 use firesteel_engine::sql::script::{Parsed, parse};
 use firesteel_engine::sql::statement::{logical_plan, with_planners};
 use firesteel_judge::choices::Choices;
+use firesteel_judge::repeated::repeating;
 use firesteel_judge::rewritten::{Dialect, Rewritable, rewritable};
 use firesteel_judge::shrink::{is_simpler, simpler};
 use firesteel_judge::spark_rewritten::spark_table;
-use firesteel_judge::tables::{Source, Table, tables};
+use firesteel_judge::tables::{Format, Source, Table, tables};
+use firesteel_runtime::plans::optimized::{Sharing, optimized};
 use firesteel_runtime::plans::rules::Rule as PhysicalRule;
 use firesteel_runtime::plans::rules::wrapped::{LogicalRule, wrapped};
 use firesteel_sources::PlanTarget;
@@ -270,8 +272,11 @@ enum Verdict {
 
 impl Database {
     async fn new(seed: u64, rules: &Rules) -> Self {
+        Self::of(tables(&mut Choices::seeded(seed), 3, 24, 1), seed, rules).await
+    }
+
+    async fn of(tables: Vec<Table>, seed: u64, rules: &Rules) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let tables = tables(&mut Choices::seeded(seed), 3, 24, 1);
         let ways = [PLAIN].into_iter().chain(OTHER_WAYS);
         let sessions = Vec::from_iter(ways.map(|way| (way, session(way, rules))));
         let writer = session(Way { is_optimized: true, partitions: 1 }, &Rules::all());
@@ -497,6 +502,43 @@ fn random_queries_give_the_same_rows_with_and_without_rules() {
         println!("rules that have changed no plan: {:?}", idle.lock().unwrap());
         assert_eq!(differences, 0);
         assert!(unanswered.values().map(|(count, _)| count).sum::<u64>() < same / 10);
+    });
+}
+
+/// Few of the other queries have these shapes, and few of their tables have partitions.
+#[test]
+fn fused_groupings_and_pruned_partitions_give_the_same_rows() {
+    const QUERIES: u64 = 40;
+
+    block_on(async {
+        let mut applied = Vec::new();
+        for seed in seeds(0..1) {
+            let mut tables = tables(&mut Choices::seeded(seed), 3, 24, 1);
+            tables.iter_mut().for_each(|table| table.format = Format::Parquet);
+            tables[0].is_partitioned = true;
+            let database = Database::of(tables, seed, &Rules::all()).await;
+
+            for number in 0..QUERIES {
+                let (case, _) = repeating(choices(seed, number), &database.tables);
+                match database.check(&case, None).await {
+                    Verdict::Different(symptom, text) => {
+                        panic!("seed {seed}: {symptom:?}: {}\n{text}", case.query)
+                    }
+                    Verdict::NoAnswer(error) => println!("seed {seed}: {error}"),
+                    Verdict::Same => {
+                        let plan = database.plan(case.dialect, &case.query).await.unwrap();
+                        let improved = optimized(database.session(OPTIMIZED), &plan, Sharing::On, None).await;
+                        applied.extend(improved.unwrap().rules);
+                    }
+                }
+            }
+        }
+
+        for rule in [Rule::SubplanFusion, Rule::DynamicPartitionPruning] {
+            let count = applied.iter().filter(|applied| **applied == rule).count();
+            println!("{rule:?} has changed {count} plans");
+            assert!(count >= 3, "{rule:?}");
+        }
     });
 }
 

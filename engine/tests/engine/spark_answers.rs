@@ -146,6 +146,17 @@ pub fn start_application(directory: &Path) -> ScriptSession {
     open_session(launch, attached).0
 }
 
+/// The statement's result, a line for each row.
+pub async fn printed(session: &ScriptSession, statement: &str) -> Result<String, Condition> {
+    let (sender, receiver) = mpsc::channel();
+    let text = statement.to_owned();
+    let run = move |cx: &StatementContext<'_>, _: &_| {
+        result_lines(cx, &text).map(|lines| sender.send(lines).unwrap())
+    };
+    session.on_executors(String::new(), run).await?;
+    Ok(receiver.recv().unwrap().join("\n"))
+}
+
 /// Runs a file's statements in one session. Returns the first that does not print what is recorded.
 async fn first_difference(file: &Path, directory: &Path) -> Option<String> {
     let session = start_application(directory);

@@ -11,6 +11,7 @@ pub mod keyed;
 mod predicates;
 mod queries;
 mod relation;
+pub mod repeated;
 pub mod rewritten;
 pub mod shrink;
 pub mod spark_rewritten;

@@ -306,7 +306,8 @@ impl Generator<'_> {
     }
 
     pub fn query_for_rules(&mut self, depth: u32) -> Query {
-        match self.choices.below(12) {
+        match self.choices.below(13) {
+            12 => self.repeating_query(),
             10 | 11 => self.of_one_table(),
             0 => self.window_over_groups(depth),
             1 => self.top_groups(depth),

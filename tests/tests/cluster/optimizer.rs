@@ -43,6 +43,15 @@ const CASES: &[(&str, &str)] = &[
         "JoinOrder",
         "SELECT id, least FROM sale s LEFT JOIN (SELECT item, min(qty) AS least FROM sale GROUP BY item) o ON o.item = s.item AND qty = least WHERE id < 200",
     ),
+    // Neighbours, by a sum that might overflow.
+    (
+        "JoinOrder",
+        "SELECT a.id, b.id, c.id FROM sale a, sale b, sale c WHERE a.shop = b.shop AND a.id = b.id + 11 AND c.shop = a.shop AND a.id = c.id - 22 AND a.id < 300",
+    ),
+    (
+        "JoinOrder",
+        "SELECT a.id, b.id FROM sale a LEFT JOIN sale b ON a.item = b.item AND a.qty = b.qty + 1 AND b.id < 500 WHERE a.id < 99",
+    ),
     // Two columns of one table are equal through another.
     (
         "JoinOrder",
@@ -166,10 +175,23 @@ const CASES: &[(&str, &str)] = &[
         "!CommonSubplans",
         "WITH w AS (SELECT item, max(qty + random()) AS r FROM sale GROUP BY item) SELECT count(*) FROM w a JOIN w b ON a.item = b.item WHERE a.r = b.r",
     ),
+    (
+        "SubplanFusion",
+        "SELECT (SELECT count(*) FROM sale WHERE qty = 1) AS a, (SELECT avg(price) FROM sale WHERE qty = 2) AS b, (SELECT count(*) FROM sale WHERE qty = 99) AS c, (SELECT max(price) FROM sale WHERE qty > 7) AS d FROM maker m, shop h WHERE m.maker = h.shop",
+    ),
+    (
+        "SubplanFusion",
+        "WITH w AS (SELECT kind, qty, sum(price) AS p FROM sale s JOIN item i ON s.item = i.item GROUP BY kind, qty) SELECT a.kind, a.p, b.p, c.p FROM w a, w b, w c WHERE a.kind = b.kind AND b.kind = c.kind AND a.qty = 1 AND b.qty = 2 AND c.qty = 3",
+    ),
+    // The first copy's condition would fail for the rows of the second.
+    (
+        "!SubplanFusion",
+        "SELECT count(*) FROM sale WHERE qty > 0 AND 100 / qty > 20 UNION ALL SELECT count(*) FROM sale WHERE qty = 0",
+    ),
 ];
 
-const RULES: [&str; 5] =
-    ["JoinOrder", "SemiJoinPlacement", "EagerAggregation", "GroupOnce", "CommonSubplans"];
+const RULES: [&str; 6] =
+    ["JoinOrder", "SemiJoinPlacement", "EagerAggregation", "GroupOnce", "CommonSubplans", "SubplanFusion"];
 /// No work is too little to be shared.
 const SMALL: &str = "SET datafusion.optimizer.repartition_file_min_size = 1;\n";
 

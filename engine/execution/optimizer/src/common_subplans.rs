@@ -4,7 +4,8 @@
 use crate::cost::{Costs, remaining};
 use crate::estimate::{Estimate, Estimates};
 use crate::expressions::{is_movable, substituted};
-use crate::shared::{Shared, SharedRows, named};
+use crate::paths::Traced;
+use crate::shared::{Shared, named};
 use crate::statistics::{Rows, table_of, with_rows};
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{Column, NullEquality};
@@ -12,20 +13,19 @@ use datafusion::datasource::provider_as_source;
 use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::unnormalize_cols;
 use datafusion::logical_expr::{Expr, JoinType, LogicalPlan, LogicalPlanBuilder};
-use std::any::Any;
 use std::collections::HashMap;
 use std::mem::{Discriminant, discriminant};
-use std::ops::Range;
 use std::sync::Arc;
 
 /// Of one query. Each is a run of its own.
 const SHARED_MAX: usize = 8;
 
-/// The rest of the plan, and its shared parts, each after those that it reads.
+/// The rest of the plan, and its shared parts, each after those that it reads. They may read parts that the plan has already.
 pub fn extract(mut plan: LogicalPlan, costs: Costs) -> Result<(LogicalPlan, Vec<Shared>)> {
     let mut shared: Vec<Shared> = Vec::new();
     while shared.len() < SHARED_MAX {
         let mut survey = Survey::new(costs);
+        survey.later_parts = shared.iter().map(|part| Arc::as_ptr(&part.rows).addr()).collect();
         let plans = || std::iter::once(&plan).chain(shared.iter().map(|part| &part.plan));
         let shapes: Vec<_> = plans().map(|plan| survey.shapes_of(plan)).collect::<Result<_>>()?;
         let Some((shape, found)) = survey.best() else { break };
@@ -72,7 +72,7 @@ struct Shape {
 #[derive(PartialEq, Eq, Hash)]
 enum Details {
     None,
-    Scan { table: *const (), projection: Option<Vec<usize>> },
+    Scan { table: usize, projection: Option<Vec<usize>> },
     Join { join_type: JoinType, keys: usize, null_equality: NullEquality, null_aware: bool },
     Aggregate { keys: usize },
 }
@@ -85,48 +85,67 @@ struct Found {
     copies: Vec<f64>,
 }
 
-struct Survey {
+/// Numbers the shapes of plans whose scans are measured.
+pub struct Survey {
     costs: Costs,
     numbers: HashMap<Shape, usize>,
     found: Vec<Found>,
+    /// The addresses of tables that are computed after whatever is found now, which therefore must not read them.
+    later_parts: Vec<usize>,
 }
 
 impl Survey {
-    fn new(costs: Costs) -> Self {
-        Self { costs, numbers: HashMap::new(), found: Vec::new() }
+    pub fn new(costs: Costs) -> Self {
+        Self { costs, numbers: HashMap::new(), found: Vec::new(), later_parts: Vec::new() }
+    }
+
+    /// Plans with one number have the same rows. `None` for one that cannot be shared.
+    pub fn number_of(&mut self, mut plan: &LogicalPlan) -> Result<Option<usize>> {
+        while let LogicalPlan::SubqueryAlias(alias) = plan {
+            plan = &alias.input;
+        }
+        Ok(self.shapes_of(plan)?.pop().flatten())
     }
 
     /// The number of each node's shape, inputs first; `None` for a node that cannot be shared.
     fn shapes_of(&mut self, plan: &LogicalPlan) -> Result<Vec<Option<usize>>> {
         let mut estimates = Estimates::new(self.costs);
-        // For each node, also the share of its work that run-time filters leave. They would come too late for shared rows.
-        let mut nodes: Vec<(Option<usize>, f64)> = Vec::new();
-        // For each plan whose parent is to come: its shape, and where its nodes are.
-        let mut open: Vec<(Option<usize>, Range<usize>)> = Vec::new();
+        let mut nodes: Vec<SurveyedNode> = Vec::new();
+        // For each plan whose parent is to come: its shape, and the index of its top node.
+        let mut open: Vec<(Option<usize>, usize)> = Vec::new();
         plan.clone().transform_up(|node| {
-            let inputs = open.split_off(open.len() - node.inputs().len());
+            let (shapes, inputs): (Vec<_>, Vec<_>) = open.drain(open.len() - node.inputs().len()..).unzip();
+            let shapes: Option<Vec<usize>> = shapes.into_iter().collect();
             let estimate = estimates.leave(&node);
-            if let Some(join) = estimate.and_then(|estimate| estimate.join) {
-                let probe = inputs[usize::from(join.sides.builds_left)].1.clone();
-                nodes[probe].iter_mut().for_each(|(_, share)| *share = share.min(remaining(join.passing)));
-            }
-            let own = inputs.first().map_or(nodes.len(), |(_, first)| first.start)..nodes.len() + 1;
-            let inputs: Option<Vec<usize>> = inputs.into_iter().map(|(shape, _)| shape).collect();
-            if matches!(node, LogicalPlan::SubqueryAlias(_)) {
-                open.push((inputs.and_then(|inputs| inputs.first().copied()), own));
-                nodes.push((None, 1.0));
-            } else {
-                let shape = inputs.and_then(|inputs| shape_of(&node, inputs)).zip(estimate);
-                let number = shape.map(|(shape, estimate)| self.number(shape, &node, estimate));
-                open.push((number, own));
-                nodes.push((number, 1.0));
+            let is_alias = matches!(node, LogicalPlan::SubqueryAlias(_));
+            let number = match shapes {
+                Some(shapes) if is_alias => shapes.first().copied(),
+                shapes => {
+                    let shape = shapes.and_then(|shapes| shape_of(&node, shapes, &self.later_parts));
+                    shape.zip(estimate).map(|(shape, estimate)| self.number(shape, &node, estimate))
+                }
+            };
+
+            let own = nodes.len();
+            let join = estimate.and_then(|estimate| estimate.join);
+            let builds_left = join.map(|join| join.sides.builds_left);
+            open.push((number, own));
+            nodes.push(SurveyedNode {
+                plan: node.clone(),
+                number: number.filter(|_| !is_alias),
+                share: 1.0,
+                inputs,
+                builds_left,
+            });
+            if let Some(join) = join.filter(|join| join.passing < 1.0) {
+                thin_probe_side(&mut nodes, own, remaining(join.passing));
             }
             Ok(Transformed::no(node))
         })?;
-        for (number, share) in nodes.iter().filter_map(|(number, share)| Some(((*number)?, *share))) {
+        for (number, share) in nodes.iter().filter_map(|node| Some((node.number?, node.share))) {
             self.found[number].copies.push(share);
         }
-        Ok(nodes.into_iter().map(|(number, _)| number).collect())
+        Ok(nodes.into_iter().map(|node| node.number).collect())
     }
 
     fn number(&mut self, shape: Shape, node: &LogicalPlan, estimate: &Estimate) -> usize {
@@ -146,8 +165,45 @@ impl Survey {
     }
 }
 
+struct SurveyedNode {
+    plan: LogicalPlan,
+    number: Option<usize>,
+    /// The share of its work that run-time filters leave. They would come too late for shared rows.
+    share: f64,
+    /// Their indexes.
+    inputs: Vec<usize>,
+    /// Of a join.
+    builds_left: Option<bool>,
+}
+
+fn thin_probe_side(nodes: &mut [SurveyedNode], join: usize, share: f64) {
+    let SurveyedNode { plan: LogicalPlan::Join(plan), builds_left: Some(builds_left), inputs, .. } =
+        &nodes[join]
+    else {
+        return;
+    };
+    let probe = inputs[usize::from(*builds_left)];
+    let keys = plan.on.iter().map(|(left, right)| if *builds_left { right } else { left });
+    for key in Vec::from_iter(keys.cloned()) {
+        thin(nodes, probe, key, share);
+    }
+}
+
+/// A filter reaches the nodes that its key comes from, and through a build side the probe side of that join.
+fn thin(nodes: &mut [SurveyedNode], at: usize, key: Expr, share: f64) {
+    let was_thinner = nodes[at].share <= share;
+    nodes[at].share = nodes[at].share.min(share);
+    for Traced { path, expr } in (Traced { path: Vec::new(), expr: key }).below(&nodes[at].plan) {
+        let input = path[0];
+        thin(nodes, nodes[at].inputs[input], expr, share);
+        if !was_thinner && nodes[at].builds_left == Some(input == 0) {
+            thin_probe_side(nodes, at, share);
+        }
+    }
+}
+
 /// `None` for what has an order, or may give other rows each time.
-fn shape_of(node: &LogicalPlan, inputs: Vec<usize>) -> Option<Shape> {
+fn shape_of(node: &LogicalPlan, inputs: Vec<usize>, later_parts: &[usize]) -> Option<Shape> {
     let kind = discriminant(node);
     let exprs = node.expressions();
     if !exprs.iter().all(is_movable) {
@@ -168,9 +224,9 @@ fn shape_of(node: &LogicalPlan, inputs: Vec<usize>) -> Option<Shape> {
         LogicalPlan::TableScan(scan)
             if scan.fetch.is_none() && !firesteel_operators::reads_fixed_splits(scan) =>
         {
-            let table = table_of(scan).filter(|table| !(table.as_ref() as &dyn Any).is::<SharedRows>())?;
-            let details =
-                Details::Scan { table: Arc::as_ptr(&table).cast(), projection: scan.projection.clone() };
+            let table =
+                Some(Arc::as_ptr(&table_of(scan)?).addr()).filter(|table| !later_parts.contains(table))?;
+            let details = Details::Scan { table, projection: scan.projection.clone() };
             return Some(Shape { kind, details, exprs: unnormalize_cols(exprs), inputs });
         }
         LogicalPlan::Join(join) => Details::Join {

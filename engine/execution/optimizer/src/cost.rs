@@ -9,6 +9,8 @@ const BROADCAST_FACTOR_MAX: f64 = 8.0;
 const BROADCAST_FACTOR_AT_WORST: f64 = 32.0;
 /// For each byte of the smallest file that is worth several partitions: that option says what counts as little work.
 const RUN_COST_PER_BYTE: f64 = 20.0;
+/// Of planning and opening a file, somewhere between a disk and a store.
+const FILE_COST: f64 = 1e6;
 /// The share of a scan's work that remains when a run-time filter drops all of its rows.
 const THINNED_MIN: f64 = 0.25;
 
@@ -97,6 +99,16 @@ impl Costs {
         let kept = (copies.len() + 2) as f64 * size.rows * (5.0 + 0.7 * size.row_bytes);
         // Kept rows are made in stages, which cost more.
         (copies.iter().sum::<f64>() - 1.15) * size.cost - kept - self.run
+    }
+
+    /// Of computing a part before the rest of its query, and keeping its rows.
+    pub fn of_shared_part(self, size: Size) -> f64 {
+        size.cost + 2.0 * size.rows * (5.0 + 0.7 * size.row_bytes) + self.run
+    }
+
+    /// Whether it pays to run a small query first, if that may spare a scan these files.
+    pub fn is_worth_a_run(self, files: usize, bytes: u64) -> bool {
+        files > 1 && files as f64 * FILE_COST + bytes as f64 > self.run
     }
 
     /// The cheaper way to run a join.

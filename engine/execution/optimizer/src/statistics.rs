@@ -1,6 +1,8 @@
 //! What tables say of their rows. A table tells when its scan is planned: it has listed its files and read their footers by then.
 
+use crate::collected::CollectedRows;
 use crate::estimate::{Values, narrow};
+use crate::shared::SharedRows;
 use async_trait::async_trait;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::{ScanArgs, ScanResult, Session, TableProvider};
@@ -65,6 +67,10 @@ pub fn table_of(scan: &TableScan) -> Option<Arc<dyn TableProvider>> {
     with_measured(scan, |measured| Arc::clone(&measured.table))
 }
 
+pub fn is_shared(scan: &TableScan) -> bool {
+    table_of(scan).is_some_and(|table| (table.as_ref() as &dyn Any).is::<SharedRows>())
+}
+
 /// A table whose rows are estimated.
 pub fn with_rows(table: Arc<dyn TableProvider>, rows: Rows) -> Arc<dyn TableProvider> {
     Arc::new(Measured { table, rows: Some(rows), planned: Mutex::default() })
@@ -110,7 +116,10 @@ impl Measured {
         let filters = unnormalize_cols(scan.filters.iter().cloned());
         let request = Request { projection: scan.projection.clone(), filters, limit: scan.fetch };
         let planned = request.plan(table.as_ref(), session).await?;
-        let rows = rows(table.as_ref(), &request, &planned, &scan.projected_schema);
+        let rows = match (table.as_ref() as &dyn Any).downcast_ref::<CollectedRows>() {
+            Some(collected) => Some(collected.estimate(request.projection.as_deref())),
+            None => rows(table.as_ref(), &request, &planned, &scan.projected_schema),
+        };
         Ok(Some(Self { table, rows, planned: Mutex::new(Some((request, planned))) }))
     }
 }

@@ -16,12 +16,14 @@ use datafusion::datasource::MemTable;
 use datafusion::error::DataFusionError;
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::physical_plan::{ExecutionPlan, collect_partitioned, execute_stream};
+use datafusion::physical_plan::{ExecutionPlan, collect, collect_partitioned, execute_stream};
 use datafusion::prelude::SessionContext;
 use firesteel_common::OutputFormat;
 use firesteel_runtime::notices::Notices;
 use firesteel_runtime::panics::lock;
-use firesteel_runtime::plans::optimized::{Sharing, after_shared, logical_text, optimized, with_rule_names};
+use firesteel_runtime::plans::optimized::{
+    Sharing, SideRunner, after_shared, logical_text, optimized, with_rule_names,
+};
 use firesteel_runtime::plans::physical::physical_plan;
 use firesteel_runtime::settings::Settings;
 use firesteel_sources::PlanTarget;
@@ -53,12 +55,21 @@ struct LocalBackend {
 /// It is all in this process: nothing gets lost.
 impl KeptResult for MemTable {}
 
+struct LocalSides<'a>(&'a SessionState);
+
+#[async_trait::async_trait]
+impl SideRunner for LocalSides<'_> {
+    async fn rows(&self, plan: LogicalPlan) -> Option<Vec<RecordBatch>> {
+        collect(physical_plan(&plan, self.0).await.ok()?, self.0.task_ctx()).await.ok()
+    }
+}
+
 /// The plan of a query whose shared parts have been computed.
 pub async fn ready(
     state: &SessionState,
     query: &LogicalPlan,
 ) -> Result<Arc<dyn ExecutionPlan>, DataFusionError> {
-    let improved = optimized(state, query, Sharing::On).await?;
+    let improved = optimized(state, query, Sharing::On, Some(&LocalSides(state))).await?;
     for part in &improved.shared {
         let plan = physical_plan(&part.plan, state).await?;
         let (schema, rows) = (plan.schema(), collect_partitioned(plan, state.task_ctx()).await?);
@@ -93,7 +104,7 @@ impl Backend for LocalBackend {
 
     async fn explain(&self, ctx: &SessionContext, query: &LogicalPlan) -> Result<Plans, RunError> {
         let state = ctx.state();
-        let improved = optimized(&state, query, Sharing::On).await?;
+        let improved = optimized(&state, query, Sharing::On, None).await?;
         let mut parts = Vec::new();
         for part in &improved.shared {
             let plan = physical_plan(&part.plan, &state).await?;

@@ -42,6 +42,10 @@ impl FormatTable {
         &self.spec.paths
     }
 
+    pub fn is_partitioned_by(&self, column: &str) -> bool {
+        self.spec.partition_by.iter().any(|name| name == column)
+    }
+
     /// Where the table's columns are among those that it has now.
     fn indexes(&self, now: &SchemaRef, projection: Option<&Vec<usize>>) -> Result<Vec<usize>> {
         let all = || (0..self.schema.fields().len()).collect();

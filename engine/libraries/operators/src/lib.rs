@@ -15,6 +15,7 @@ mod numbers;
 mod one_input;
 mod planner;
 mod projected;
+mod prunable;
 mod range;
 mod range_partitioning;
 mod recursion;
@@ -39,6 +40,7 @@ pub use planner::{
     PlansItself, added_columns, has_accumulators, is_worth_tasks, physical_planner, step_as, step_of,
 };
 pub use projected::projected;
+pub use prunable::{PrunableColumns, PrunableFiles};
 pub use range::{Range, range_tasks};
 pub use range_partitioning::{RangeCount, RangeKey, RangePartitioning, encoded_keys};
 pub use recursion::{RecursionLimit, count_levels, limit_recursion, without_row_limit};

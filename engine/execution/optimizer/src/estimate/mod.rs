@@ -9,7 +9,7 @@ pub use selectivity::{narrow, share_of_pairs};
 pub use values::{Values, bytes_of, number};
 
 use crate::cost::{Costs, Outcome, Sides, Size, keeps_probe_rows};
-use crate::statistics::rows_of;
+use crate::statistics::{is_shared, rows_of};
 use datafusion::common::DFSchema;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion, TreeNodeVisitor};
 use datafusion::error::Result;
@@ -83,8 +83,10 @@ impl Estimate {
         let mut estimate = match node {
             LogicalPlan::TableScan(scan) => {
                 let rows = rows_of(scan).filter(|rows| costs.takes_guesses || !rows.is_guess)?;
-                leaf(rows.read, rows.columns)
-                    .with_rows(rows.kept.min(scan.fetch.unwrap_or(usize::MAX) as f64))
+                // The conditions of a shared part have dropped its rows before they were stored.
+                let mut estimate = leaf(if is_shared(scan) { rows.kept } else { rows.read }, rows.columns);
+                estimate.size.unfiltered_rows = rows.read;
+                estimate.with_rows(rows.kept.min(scan.fetch.unwrap_or(usize::MAX) as f64))
             }
             LogicalPlan::Values(values) => leaf(values.values.len() as f64, Vec::new()),
             LogicalPlan::EmptyRelation(_) => leaf(1.0, Vec::new()),

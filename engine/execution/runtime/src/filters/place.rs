@@ -12,6 +12,7 @@ use crate::filters::rows::RowFilter;
 use crate::filters::{CollectKeysExec, FilterRowsExec, SelectiveScanExec};
 use crate::repeatable::is_repeatable_throughout;
 use arrow::datatypes::{DataType, SchemaRef};
+use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::error::Result;
@@ -344,7 +345,10 @@ fn stage_below(node: &Arc<dyn ExecutionPlan>) -> Option<usize> {
 
 fn drops_rows(node: &Arc<dyn ExecutionPlan>) -> bool {
     let join = node.downcast_ref::<HashJoinExec>();
+    // Rows that travel with the plan are mostly a choice that the script or the driver has made.
+    let source = node.downcast_ref::<DataSourceExec>().map(DataSourceExec::data_source);
     node.is::<FilterExec>()
+        || source.is_some_and(|source| source.is::<MemorySourceConfig>())
         || node.fetch().is_some()
         || join.is_some_and(|join| {
             !matches!(join.join_type(), JoinType::Inner | JoinType::Left | JoinType::Right | JoinType::Full)

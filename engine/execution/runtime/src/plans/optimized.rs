@@ -1,7 +1,7 @@
 //! From a query to the plans that one process would run.
 
 pub use firesteel_optimizer::{
-    Improved, Prelude, SettledSides, Shared, SkewPlanner, SplitsHotKeys, Splittable,
+    Improved, Prelude, SettledSides, Shared, SideRunner, SkewPlanner, SplitsHotKeys, Splittable,
 };
 
 use super::rules::rules_after_materializing;
@@ -10,7 +10,7 @@ use datafusion::common::not_impl_err;
 use datafusion::error::Result;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
-use firesteel_optimizer::{materialized_parts, with_sampled_inputs_shared};
+use firesteel_optimizer::{SHARING_RULES, materialized_parts, with_sampled_inputs_shared};
 use std::sync::Arc;
 
 /// Which [shared](Shared) parts of a query its runner computes first.
@@ -22,15 +22,21 @@ pub enum Sharing {
     Off,
 }
 
-/// After DataFusion's rules and ours.
-pub async fn optimized(state: &SessionState, query: &LogicalPlan, sharing: Sharing) -> Result<Improved> {
-    let applies = |rule| {
-        is_on(rule, state.config_options()) && (rule != Rule::CommonSubplans || sharing == Sharing::On)
+/// After DataFusion's rules and ours. Whoever only looks at the plan has no `runner`.
+pub async fn optimized(
+    state: &SessionState,
+    query: &LogicalPlan,
+    sharing: Sharing,
+    runner: Option<&dyn SideRunner>,
+) -> Result<Improved> {
+    let applies = |rule: &Rule| {
+        is_on(*rule, state.config_options()) && (!SHARING_RULES.contains(rule) || sharing == Sharing::On)
     };
+    let rules = Rule::ALL.iter().copied().filter(applies).collect();
     let (plan, mut shared) = (state.optimize(query)?, Vec::new());
     add_materialized(state, &plan, &mut shared)?;
     let improved = match sharing {
-        _ if shared.is_empty() => firesteel_optimizer::improve(plan, state, applies).await,
+        _ if shared.is_empty() => firesteel_optimizer::improve(plan, state, rules, runner).await,
         Sharing::Off => not_impl_err!(
             "EXPLAIN ANALYZE of a correlated subquery on non-deterministic values\nhint: keep them first: CACHE TABLE name AS SELECT …"
         ),

@@ -67,6 +67,10 @@ impl FileTable {
         &self.place.locations
     }
 
+    pub fn is_partitioned_by(&self, column: &str) -> bool {
+        self.place.partition_columns.iter().any(|(name, _)| name == column)
+    }
+
     /// Whether `WITH ORDER` names columns that there are.
     pub(super) fn check_order(&self) -> Result<()> {
         let columns = self.order.iter().flatten().flat_map(|by| by.expr.column_refs());

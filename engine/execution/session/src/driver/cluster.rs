@@ -318,10 +318,10 @@ impl Backend for ClusterBackend {
         // It is planned while the executors still start.
         let session = &ctx.state();
         let mut state = state_on(session, &self.reach.running())?;
-        let mut improved = optimized(&state, query, Sharing::On).await?;
-        self.count_files(&mut state, job);
         let settings = &settings_of(session);
         let query = Query { cluster: self, session, settings, query, optimized_by: None, job, outputs };
+        let mut improved = query.optimized(&state, Sharing::On).await?;
+        self.count_files(&mut state, job);
         let mut restarts = 0;
         loop {
             let mut prelude = PreludeRuns::new(query, &state);
@@ -330,8 +330,8 @@ impl Backend for ClusterBackend {
             match outcome {
                 Err(error) if may_restart && has_lost_rows(&prelude.kept, &error).await => {
                     tracing::warn!("shared rows were lost, so the query runs again: {error}");
-                    (improved, restarts) =
-                        (optimized(&state, query.query, Sharing::Required).await?, restarts + 1);
+                    improved = query.optimized(&state, Sharing::Required).await?;
+                    restarts += 1;
                     self.board.forget_files(job);
                 }
                 outcome => return self.with_killings(&killed, outcome).await,
@@ -341,7 +341,7 @@ impl Backend for ClusterBackend {
 
     async fn explain(&self, ctx: &SessionContext, query: &LogicalPlan) -> Result<Plans, RunError> {
         let state = state_on(&ctx.state(), &self.reach.running())?;
-        let improved = optimized(&state, query, Sharing::On).await?;
+        let improved = optimized(&state, query, Sharing::On, None).await?;
         let (logical, mut parts) = (logical_text(&improved), Vec::new());
         for part in &improved.shared {
             let planned = Planned::of_optimized(&state, part.plan.clone(), Vec::new()).await?;
@@ -382,11 +382,11 @@ impl Backend for ClusterBackend {
     ) -> Result<Kept, RunError> {
         let session = &ctx.state();
         let mut state = state_on(session, &self.reach.running())?;
-        let improved = optimized(&state, query, Sharing::Required).await?;
-        self.count_files(&mut state, job);
         let (_under_way, killed) = (self.begin_query(), self.fleet().killed_so_far());
         let (settings, outputs) = (&settings_of(session), &Outputs::nowhere());
         let query = Query { cluster: self, session, settings, query, optimized_by: None, job, outputs };
+        let improved = query.optimized(&state, Sharing::Required).await?;
+        self.count_files(&mut state, job);
         let mut prelude = PreludeRuns::new(query, &state);
         // Who reads the cache may observe its partitions.
         prelude.splittable = Splittable::Nothing;

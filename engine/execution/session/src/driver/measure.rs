@@ -12,6 +12,7 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::execute_stream;
 use datafusion_distributed::{DistributedMetricsFormat, explain_analyze};
 use firesteel_runtime::plans::optimized::with_rule_names;
+use firesteel_runtime::plans::optimized::{Improved, Sharing};
 use firesteel_runtime::settings::Mode;
 use futures::TryStreamExt;
 use std::sync::Arc;
@@ -42,7 +43,8 @@ impl Query<'_> {
         let cluster = self.cluster;
         let (executors, _pin) = cluster.reach.pinned().await?;
         let state = state_on(self.session, &executors)?;
-        let planned = Planned::of(&state, self.query).await?;
+        let Improved { plan, rules, .. } = self.optimized(&state, Sharing::Off).await?;
+        let planned = Planned::of_optimized(&state, plan, rules).await?;
         if planned.is_local()? {
             let mut batches = execute_stream(Arc::clone(&planned.plan), state.task_ctx())?;
             while batches.try_next().await?.is_some() {}

@@ -49,7 +49,7 @@ pub struct Planned {
 
 impl Planned {
     pub async fn of(state: &SessionState, query: &LogicalPlan) -> Result<Self> {
-        let Improved { plan, rules, .. } = optimized(state, query, Sharing::Off).await?;
+        let Improved { plan, rules, .. } = optimized(state, query, Sharing::Off, None).await?;
         Self::of_optimized(state, plan, rules).await
     }
 

@@ -1,4 +1,5 @@
-//! The runs before a query: its shared parts, and the samples for its range partitionings and hot keys.
+//! The runs before a query: the small sides of joins that prune files, its shared parts, and the samples for its range partitionings and
+//! hot keys.
 
 use crate::driver::jobs::Purpose;
 use crate::driver::kept::KeptOutputs;
@@ -15,13 +16,76 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_operators::RangePartitioning;
 use firesteel_operators::batches::used_bytes;
-use firesteel_runtime::plans::optimized::{Improved, Prelude, Shared, SkewPlanner, Splittable};
+use firesteel_runtime::panics::lock;
+use firesteel_runtime::plans::optimized::{
+    Improved, Prelude, Shared, Sharing, SideRunner, SkewPlanner, Splittable, optimized,
+};
 use firesteel_sources::write::shows_partitions;
 use futures::TryStreamExt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 /// A sample ends here, however wrong the estimate of its rows was.
 const SAMPLE_BYTES_MAX: usize = 128 << 20;
+
+impl Query<'_> {
+    /// Runs the sides of its joins that the optimizer asks for.
+    pub(super) async fn optimized(
+        self,
+        state: &SessionState,
+        sharing: Sharing,
+    ) -> Result<Improved, RunError> {
+        let sides = SideRuns { query: self, state, failure: Mutex::default() };
+        let improved = optimized(state, self.query, sharing, Some(&sides)).await;
+        let failure = lock(&sides.failure).take();
+        failure.map_or_else(|| Ok(improved?), Err)
+    }
+
+    /// Of another plan, which is optimized, as a part of this job.
+    async fn first_rows(self, plan: LogicalPlan, state: &SessionState) -> Result<Vec<RecordBatch>, RunError> {
+        let mut rows = outputs(|outputs| async move {
+            let query = Query { query: &plan, optimized_by: Some(&[]), outputs: &outputs, ..self };
+            query.cluster.deliver(query, state.clone(), query.planned(None, state).await?).await
+        });
+
+        let mut batches = Vec::new();
+        let mut bytes = 0;
+        while bytes < SAMPLE_BYTES_MAX
+            && let Some(output) = rows.try_next().await?
+        {
+            if let Output::Batch(batch) = output {
+                bytes += used_bytes(&batch);
+                batches.push(batch);
+            }
+        }
+        Ok(batches)
+    }
+}
+
+struct SideRuns<'a> {
+    query: Query<'a>,
+    state: &'a SessionState,
+    /// What would end the query itself, too, after the same wait.
+    failure: Mutex<Option<RunError>>,
+}
+
+#[async_trait::async_trait]
+impl SideRunner for SideRuns<'_> {
+    async fn rows(&self, plan: LogicalPlan) -> Option<Vec<RecordBatch>> {
+        if lock(&self.failure).is_some() {
+            return None;
+        }
+        match Box::pin(self.query.first_rows(plan, self.state)).await {
+            Ok(batches) => return Some(batches),
+            Err(error @ (RunError::NoExecutors(_) | RunError::Stopped(_))) => {
+                *lock(&self.failure) = Some(error)
+            }
+            Err(error) => {
+                tracing::warn!("a join prunes no files, because its small side has failed: {error}")
+            }
+        }
+        None
+    }
+}
 
 pub(super) struct PreludeRuns<'a> {
     query: Query<'a>,
@@ -97,24 +161,8 @@ impl<'a> PreludeRuns<'a> {
     }
 
     async fn first_rows(&self, plan: LogicalPlan) -> Result<Vec<RecordBatch>, RunError> {
-        let Self { query, state, .. } = *self;
-        let plan = state.optimizer().optimize(plan, state, |_, _| {})?;
-        let mut rows = outputs(|outputs| async move {
-            let query = Query { query: &plan, outputs: &outputs, ..query };
-            query.cluster.deliver(query, state.clone(), query.planned(None, state).await?).await
-        });
-
-        let mut batches = Vec::new();
-        let mut bytes = 0;
-        while bytes < SAMPLE_BYTES_MAX
-            && let Some(output) = rows.try_next().await?
-        {
-            if let Output::Batch(batch) = output {
-                bytes += used_bytes(&batch);
-                batches.push(batch);
-            }
-        }
-        Ok(batches)
+        let plan = self.state.optimizer().optimize(plan, self.state, |_, _| {})?;
+        self.query.first_rows(plan, self.state).await
     }
 
     async fn compute(&mut self, part: &Shared) -> Result<u64, RunError> {

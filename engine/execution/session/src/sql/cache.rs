@@ -327,7 +327,7 @@ async fn is_optimized_away(ctx: &SessionContext, query: &LogicalPlan, table: &Ca
         Ok(TreeNodeRecursion::Continue)
     })?;
 
-    let Improved { plan, shared, .. } = optimized(&ctx.state(), query, Sharing::Required).await?;
+    let Improved { plan, shared, .. } = optimized(&ctx.state(), query, Sharing::Required, None).await?;
     for plan in shared.iter().map(|part| &part.plan).chain([&plan]) {
         if !sources(plan, &resolve)?.is_disjoint(&names) {
             return Ok(false);

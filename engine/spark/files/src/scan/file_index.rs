@@ -1,5 +1,7 @@
 //! Data skipping: what a lake table's metadata knows of the files of a scan.
 
+use arrow::array::{ArrayRef, Scalar};
+use arrow::compute::kernels::cmp::lt;
 use arrow::datatypes::{Schema, SchemaRef};
 use datafusion::catalog::Session;
 use datafusion::common::DFSchema;
@@ -26,6 +28,9 @@ impl ScanFilters {
 pub trait FileStatistics: std::fmt::Debug + Send + Sync {
     /// For each file, whether it may have rows for the predicate. `None` if that is not known.
     fn prune(&self, predicate: &PruningPredicate, columns: &Schema, files: &[&Path]) -> Option<Vec<bool>>;
+
+    /// The least and the greatest value of a column in each file, or NULL. `None` if no file tells.
+    fn bounds(&self, column: &str, columns: &Schema, files: &[&Path]) -> Option<[ArrayRef; 2]>;
 }
 
 #[derive(Debug)]
@@ -37,6 +42,16 @@ pub struct FileIndex {
 }
 
 impl FileIndex {
+    /// Whether most pairs of these files have no value of the column in common, so that a few values choose few files.
+    pub fn is_clustered_by(&self, column: &str, columns: &Schema, files: &[&Path]) -> bool {
+        let Some([least, greatest]) = self.statistics.bounds(column, columns, files) else { return false };
+        let files_before =
+            |file: usize| lt(&greatest, &Scalar::new(least.slice(file, 1))).map_or(0, |all| all.true_count());
+        let apart: usize = (0..least.len()).map(files_before).sum();
+        let pairs = files.len() * files.len().saturating_sub(1) / 2;
+        2 * apart > pairs
+    }
+
     /// Leaves out the files in which no row can pass the filters. `columns` are those of the files.
     pub fn prune<'a, T>(
         &self,

@@ -35,7 +35,7 @@ use datafusion::scalar::ScalarValue;
 use firesteel_macros::outline_futures;
 use firesteel_operators::ROW_BITS;
 use firesteel_operators::file_lists::FileList;
-use firesteel_operators::{PARTITION_COLUMN, SPLIT_COLUMN};
+use firesteel_operators::{PARTITION_COLUMN, PrunableFiles, SPLIT_COLUMN};
 use firesteel_sources::file_counts::{self, ScannedFiles};
 use firesteel_sources::files::source::{FileReader, ReaderSource};
 use firesteel_spark_functions::arrow_type;
@@ -51,6 +51,9 @@ const HIDDEN: usize = 3;
 
 /// Opening a file counts as reading so much.
 const OPENING_BYTES: usize = 16 << 10;
+
+/// So many files tell whether a lake table is clustered by a column.
+const CLUSTERING_SAMPLE: usize = 32;
 
 /// More than the splits of any table whose files are not listed yet.
 const SPLITS_MAX: i64 = 1 << 24;
@@ -241,6 +244,28 @@ impl FilesTable {
 
     pub fn with_index(self, index: FileIndex) -> Self {
         Self { index: Some(Arc::new(index)), ..self }
+    }
+
+    /// `None` unless a condition on this column lets a scan skip files unopened.
+    pub fn prunable_by(&self, column: &str) -> Option<PrunableFiles> {
+        let files = &self.found.files;
+        let is_clustered = |index: &Arc<FileIndex>| {
+            let sample = files.iter().step_by(files.len().div_ceil(CLUSTERING_SAMPLE).max(1));
+            let sample = Vec::from_iter(sample.map(|(file, _)| &file.location));
+            index.is_clustered_by(column, self.table.file_schema(), &sample)
+        };
+        let is_partition = self.directories().iter().any(|field| field.name() == column);
+        if !is_partition && !self.index.as_ref().is_some_and(is_clustered) {
+            return None;
+        }
+
+        Some(match self.unlisted {
+            Some(_) => PrunableFiles::Unlisted,
+            None => PrunableFiles::Listed {
+                count: files.len(),
+                bytes: files.iter().map(|(file, _)| file.size).sum(),
+            },
+        })
     }
 
     fn directories(&self) -> &[FieldRef] {

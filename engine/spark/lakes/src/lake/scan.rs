@@ -1,7 +1,9 @@
 //! The files of a snapshot as ordinary scans of Parquet, without deleted rows, pruned by their metadata.
 
 use super::{OpenTable, functions, lineage};
+use ::arrow::array::ArrayRef;
 use ::arrow::datatypes::{DataType as Arrow, Schema};
+use datafusion::common::pruning::PruningStatistics;
 use datafusion::common::{Column, JoinType, NullEquality, ScalarValue};
 use datafusion::datasource::provider_as_source;
 use datafusion::execution::SessionState;
@@ -58,6 +60,13 @@ impl FileStatistics for KnownFiles {
     fn prune(&self, predicate: &PruningPredicate, schema: &Schema, files: &[&Path]) -> Option<Vec<bool>> {
         let files = files.iter().map(|file| self.files.get(*file).map(Arc::as_ref)).collect::<Option<_>>()?;
         predicate.prune(&DataSkipping::new(files, schema, &self.ids)).ok()
+    }
+
+    fn bounds(&self, column: &str, schema: &Schema, files: &[&Path]) -> Option<[ArrayRef; 2]> {
+        let files = files.iter().map(|file| self.files.get(*file).map(Arc::as_ref)).collect::<Option<_>>()?;
+        let statistics = DataSkipping::new(files, schema, &self.ids);
+        let column = Column::new_unqualified(column);
+        Some([statistics.min_values(&column)?, statistics.max_values(&column)?])
     }
 }
 
