@@ -2,7 +2,7 @@ use datafusion::config::ConfigOptions;
 use datafusion::prelude::SessionContext;
 use firesteel_engine::session::config;
 use firesteel_engine::session::option_header::{apply, encode};
-use firesteel_engine::settings::{Settings, StatementSettings};
+use firesteel_engine::settings::{Rule, Settings, StatementSettings, is_on};
 use http::HeaderValue;
 
 #[test]
@@ -16,6 +16,16 @@ fn changed_options_travel_and_defaults_do_not() {
     apply(&headers, &mut received).unwrap();
     assert_eq!(received.execution.batch_size.get(), 77);
     assert_eq!(received.execution.time_zone.as_deref(), Some("Europe/Prague & ž"));
+}
+
+#[test]
+fn a_rule_that_is_switched_off_is_off_in_tasks_too() {
+    let mut sent = config(&Settings::default(), 2).unwrap();
+    sent.options_mut().set("firesteel.optimizer.excludedRules", "FastJoins").unwrap();
+
+    let mut received = ConfigOptions::new();
+    apply(&encode(sent.options()).unwrap(), &mut received).unwrap();
+    assert_eq!([Rule::FastJoins, Rule::FastSort].map(|rule| is_on(rule, &received)), [false, true]);
 }
 
 /// `SET` reaches the statements that follow, and says of all other settings where they belong.

@@ -115,6 +115,7 @@ pub fn settings_of(state: &SessionState) -> Arc<Settings> {
 /// How DataFusion's run-time options travel to executors: as one gRPC header, because a task's session there starts
 /// from defaults.
 pub mod option_header {
+    use crate::settings::{EXCLUDED_RULES, StatementSettings};
     use base64::prelude::{BASE64_STANDARD, Engine};
     use datafusion::config::ConfigOptions;
     use datafusion::error::{DataFusionError, Result};
@@ -137,7 +138,7 @@ pub mod option_header {
     static DEFAULTS: LazyLock<BTreeMap<String, Option<String>>> =
         LazyLock::new(|| ConfigOptions::new().entries().into_iter().map(|e| (e.key, e.value)).collect());
 
-    /// The `datafusion.*` options that differ from their defaults.
+    /// The `datafusion.*` options that differ from their defaults, and the rules that are off: tasks apply some themselves.
     pub fn encode(options: &ConfigOptions) -> Result<HeaderMap> {
         let mut text = url::form_urlencoded::Serializer::new(String::new());
         let mut longest = (0, String::new());
@@ -150,6 +151,9 @@ pub mod option_header {
                 text.append_pair(&entry.key, value);
                 longest = longest.max((value.len(), entry.key));
             }
+        }
+        if let Some(settings) = options.extensions.get::<StatementSettings>() {
+            text.append_pair(EXCLUDED_RULES, &settings.excluded_rules.to_string());
         }
         let text = text.finish();
         if text.len() > BYTES_MAX {
@@ -189,6 +193,9 @@ pub mod option_header {
 
         let Some(value) = headers.get(NAME) else { return Ok(()) };
         for (key, value) in url::form_urlencoded::parse(value.as_bytes()) {
+            if key == EXCLUDED_RULES {
+                options.extensions.insert(StatementSettings::default());
+            }
             options.set(&key, &value)?;
         }
         Ok(())

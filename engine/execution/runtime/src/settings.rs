@@ -217,7 +217,7 @@ pub fn check_set(key: &str, value: &str) -> Result<(), InvalidSetting> {
 }
 
 /// What `SET` can change besides DataFusion's options: it holds for the statements that follow.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct StatementSettings {
     pub scheduler_pool: String,
     pub excluded_rules: Rules,
