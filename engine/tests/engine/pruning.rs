@@ -10,7 +10,7 @@ const DAYS: usize = 70;
 const WEEK: [usize; 7] = [21, 22, 23, 24, 25, 26, 27];
 
 /// Each has the rows of that week, or of some of its days.
-const QUERIES: [(&str, &str); 7] = [
+const QUERIES: [(&str, &str); 8] = [
     ("SELECT count(*) FROM sales s JOIN days d ON s.day = d.day WHERE week = 3", "21"),
     ("SELECT count(*) FROM days d LEFT JOIN sales s ON s.day = d.day WHERE week = 3 AND d.day % 2 = 0", "9"),
     (
@@ -24,6 +24,10 @@ const QUERIES: [(&str, &str); 7] = [
         "3",
     ),
     ("SELECT count(*) FROM sales s JOIN days d ON s.day = d.day WHERE week = 99", "0"),
+    (
+        "SELECT count(*) FROM sales s JOIN (SELECT d.day FROM days d JOIN days w ON d.week = w.day WHERE w.day * 2 + w.week = 6) c ON s.day = c.day",
+        "21",
+    ),
 ];
 
 fn data_files(directory: &Path) -> Vec<PathBuf> {

@@ -106,6 +106,11 @@ impl Costs {
         size.cost + 2.0 * size.rows * (5.0 + 0.7 * size.row_bytes) + self.run
     }
 
+    /// Whether the work costs less than starting a run for it.
+    pub fn is_little(self, size: Size) -> bool {
+        size.cost < self.run
+    }
+
     /// Whether it pays to run a small query first, if that may spare a scan these files.
     pub fn is_worth_a_run(self, files: usize, bytes: u64) -> bool {
         files > 1 && files as f64 * FILE_COST + bytes as f64 > self.run

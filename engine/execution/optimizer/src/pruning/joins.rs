@@ -3,6 +3,7 @@
 use crate::cost::Costs;
 use crate::expressions::{has_plain_equality, is_movable};
 use crate::paths::{self, Path, Traced};
+use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{Column, NullEquality};
 use datafusion::datasource::source_as_provider;
 use datafusion::error::Result;
@@ -120,14 +121,14 @@ impl Search<'_> {
         scan.fetch.is_none() && value.column_refs().into_iter().all(is_prunable)
     }
 
-    /// The relations on a key's way up from its table. Joins of several are left to the rule that orders them.
+    /// The relations on a key's way up from its table. A join with a large table is left to the rule that orders joins.
     fn sources(&self, mut key: Traced) -> Result<Vec<Traced>> {
         let mut sources = Vec::new();
         let mut is_top = true;
         loop {
             let node = paths::node(self.root, &key.path)?;
             let is_hint = step_as::<JoinHint>(node).is_some();
-            if is_top && !is_hint && !has_join_of_relations_on_top(node) {
+            if is_top && !is_hint && !(has_join_of_relations_on_top(node) && self.has_prunable_table(node)?) {
                 sources.push(key.clone());
             }
             is_top = is_hint || matches!(node, LogicalPlan::Join(_));
@@ -141,6 +142,15 @@ impl Search<'_> {
         }
     }
 
+    fn has_prunable_table(&self, plan: &LogicalPlan) -> Result<bool> {
+        plan.exists(|node| {
+            let LogicalPlan::TableScan(scan) = node else { return Ok(false) };
+            let mut columns = scan.source.schema().fields().to_vec().into_iter();
+            Ok(columns
+                .any(|field| self.is_worth_pruning(node, &Column::new_unqualified(field.name()).into())))
+        })
+    }
+
     fn is_whole_large_table(&self, node: &LogicalPlan, key: &Expr) -> bool {
         matches!(node, LogicalPlan::TableScan(scan) if scan.filters.is_empty())
             && self.is_worth_pruning(node, key)
@@ -148,7 +158,7 @@ impl Search<'_> {
 }
 
 /// A semi or anti join only filters one relation.
-fn has_join_of_relations_on_top(mut plan: &LogicalPlan) -> bool {
+pub fn has_join_of_relations_on_top(mut plan: &LogicalPlan) -> bool {
     loop {
         plan = match plan {
             LogicalPlan::Projection(_) | LogicalPlan::Filter(_) | LogicalPlan::SubqueryAlias(_) => {

@@ -154,7 +154,13 @@ impl Pruner<'_> {
         // A total needs no estimate, for which its tables would have to be listed before they are pruned.
         if !is_total(&plan) {
             plan = measured(plan, self.improver.session).await?;
-            if !Estimate::of(&plan, guessing(self.improver.costs)).as_ref().is_some_and(is_small) {
+            let costs = guessing(self.improver.costs);
+            // The query might have a better order for the tables of a join, unless they are all small.
+            let may_run_first = |estimate: &Estimate| {
+                is_small(estimate)
+                    && (!joins::has_join_of_relations_on_top(&plan) || costs.is_little(estimate.size))
+            };
+            if !Estimate::of(&plan, costs).as_ref().is_some_and(may_run_first) {
                 return Ok(None);
             }
             shape = self.shapes.number_of(&plan)?;
