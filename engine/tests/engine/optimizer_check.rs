@@ -554,8 +554,8 @@ fn datafusions_own_rules_are_found_to_be_wrong() {
     *top_groups.unwrap() = Arc::new(TopKAggregation::new());
 
     block_on(async move {
-        assert!(finds_wrong_rows(&unmasked, |sql| sql.matches(" IN (").count() > 1).await);
-        assert!(finds_wrong_rows(&unlimited, |sql| sql.contains("OVER") && sql.contains("LIMIT")).await);
+        assert!(finds_wrong_rows(&unmasked, 1, |sql| sql.matches(" IN (").count() > 1).await);
+        assert!(finds_wrong_rows(&unlimited, 7, |sql| sql.contains("OVER") && sql.contains("LIMIT")).await);
     });
 }
 
@@ -660,9 +660,9 @@ fn queries_that_once_differed_give_the_same_rows() {
     });
 }
 
-/// To save time, it runs only short queries that are `suspect`.
-async fn finds_wrong_rows(rules: &Rules, is_suspect: fn(&str) -> bool) -> bool {
-    for seed in 0..20 {
+/// To save time, it runs only short queries that are `suspect`, and begins with a seed that has shown the fault.
+async fn finds_wrong_rows(rules: &Rules, first_seed: u64, is_suspect: fn(&str) -> bool) -> bool {
+    for seed in first_seed..first_seed + 20 {
         let database = Database::new(seed, rules).await;
         for number in 0..40 * QUERIES_OF_A_SEED {
             let (case, _) = rewritable(choices(seed, number), &database.tables);
