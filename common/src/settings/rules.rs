@@ -32,6 +32,7 @@ rules! {
     CommonSubplans,
     SubplanFusion,
     DynamicPartitionPruning,
+    DynamicJoinSelection,
     NarrowDecimals,
     SelectiveScan,
     RuntimeFilters,

@@ -1,7 +1,7 @@
 //! The rules of `engine/execution/optimizer`: they apply where they should, and each statement has the rows that it has without them.
 
 use firesteel_tests::cluster::{Cluster, Started, binary};
-use firesteel_tests::hold;
+use firesteel_tests::{Share, hold};
 use std::path::Path;
 use std::process::Command;
 
@@ -347,4 +347,49 @@ fn a_query_outlives_the_workers_that_kept_its_shared_rows() {
     hold::go(signals.path());
     let run = started.finish();
     assert_eq!((run.code, run.stdout.as_str()), (0, "n\n12000\n"), "{}", run.stderr);
+}
+
+#[test]
+fn a_staged_join_builds_the_side_that_has_turned_out_smaller() {
+    const FEW: &str = "(SELECT * FROM sale WHERE id % 100 = 0) few";
+    const MANY: &str = "(SELECT * FROM sale WHERE id < 3000 AND qty <> 5) many";
+
+    let cluster = Cluster::start(2, 1);
+    let tables = tables(cluster.dir())
+        + "SET datafusion.optimizer.hash_join_single_partition_threshold = 0;
+           SET datafusion.optimizer.hash_join_single_partition_threshold_rows = 0;\n";
+    let run = |sql: String| {
+        let script = cluster.script("join.sql", &format!("{tables}{sql}"));
+        let settings = ["execution.mode=staged", "scan.bytesPerPartition=16k", "runtimeFilters=false"]
+            .map(|setting| format!("--conf=firesteel.{setting}"));
+        let run = Started::of(cluster.submit(["-o", "csv"]).args(settings).arg(&script)).finish();
+        assert_eq!(run.code, 0, "{}", run.stderr);
+        run.stdout
+    };
+
+    let mut queries = Vec::new();
+    for kind in ["INNER", "LEFT", "RIGHT", "FULL", "LEFT SEMI", "LEFT ANTI", "RIGHT SEMI", "RIGHT ANTI"] {
+        for condition in ["", " AND few.price <= many.price"] {
+            let on = "few.id = many.id AND few.item = many.item AND few.shop = many.shop";
+            queries.push(format!("SELECT * FROM {MANY} {kind} JOIN {FEW} ON {on}{condition};\n"));
+        }
+    }
+
+    let queries = Share::of(0, 3).take(queries);
+
+    let sorted = |text: String| {
+        let mut lines = Vec::from_iter(text.lines().map(str::to_owned));
+        lines.sort_unstable();
+        lines
+    };
+    let expected = local(cluster.dir(), &format!("{tables}{}{}", without("all"), queries.concat()));
+    let as_written = "SET datafusion.optimizer.join_reordering = false;\n";
+    assert!(sorted(run(format!("{as_written}{}", queries.concat()))) == sorted(expected));
+
+    let analyzed = queries.iter().map(|query| format!("EXPLAIN ANALYZE {query}")).collect::<String>();
+    let plans = run(format!("{as_written}{analyzed}"));
+    assert_eq!(plans.matches("swapped_sides").count(), queries.len(), "{plans}");
+    let plan = run(format!("{as_written}{}EXPLAIN ANALYZE {}", without("DynamicJoinSelection"), queries[0]));
+    assert!(plan.contains("HashJoinExec") && !plan.contains("swapped_sides"), "{plan}");
+    cluster.assert_clean();
 }

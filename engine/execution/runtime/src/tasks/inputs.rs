@@ -12,8 +12,8 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use datafusion_distributed::{
     ChannelResolver, CoordinatorToWorkerMsg, ExecuteTaskRequest, GetWorkerInfoRequest, GetWorkerInfoResponse,
-    NetworkBoundaryExt, NetworkBroadcastExec, NetworkCoalesceExec, SetPlanRequest, Stage, WorkerChannel,
-    WorkerToCoordinatorMsg,
+    NetworkBoundaryExt, NetworkBroadcastExec, NetworkCoalesceExec, NetworkShuffleExec, SetPlanRequest, Stage,
+    WorkerChannel, WorkerToCoordinatorMsg,
 };
 use firesteel_common::shuffle::OutputId;
 use firesteel_proto::v1;
@@ -161,6 +161,15 @@ impl TaskInputs {
         // Another attempt of a producer may have other rows.
         let attempts = Vec::from_iter(input.outputs.iter().map(|output| (output.task, output.attempt)));
         Some(format!("{:032x}/{} {attempts:?}", self.query, input.stage))
+    }
+
+    /// `None` unless this part of the fragment has the rows of one shuffle.
+    pub fn shuffle_bytes(&self, mut part: &Arc<dyn ExecutionPlan>) -> Option<u64> {
+        while !part.is::<NetworkShuffleExec>() {
+            let hands_on = HANDING_ON.contains(&part.name()) || part.name() == "ProjectionExec";
+            part = part.children().first().copied().filter(|_| hands_on && part.fetch().is_none())?;
+        }
+        Some(self.stages.get(&part.as_network_boundary()?.input_stage().num())?.bytes)
     }
 }
 

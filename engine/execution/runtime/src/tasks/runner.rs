@@ -32,7 +32,7 @@ use firesteel_operators::AccumulatorUpdates;
 use firesteel_proto::v1;
 use firesteel_sources::write::into_attempt;
 use firesteel_tuned::bounded::with_counted_repartitioning;
-use firesteel_tuned::join::{BroadcastCache, TaskBroadcasts};
+use firesteel_tuned::join::{BroadcastCache, TaskBroadcasts, TaskShuffles};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -280,6 +280,15 @@ fn task_context(
     let mut config = session.session_config().clone();
     if let Some(broadcasts) = broadcasts {
         config.set_extension(Arc::new(broadcasts));
+    }
+    if is_on(Rule::DynamicJoinSelection, config.options()) {
+        let inputs = inputs.clone();
+        let shuffles = TaskShuffles {
+            bytes_of: Box::new(move |part| inputs.shuffle_bytes(part)),
+            build_bytes_min: config.options().optimizer.repartition_file_min_size as u64,
+            may_use_words: is_on(Rule::FastJoins, config.options()),
+        };
+        config.set_extension(Arc::new(shuffles));
     }
     let rows = config.batch_size();
     let config = config

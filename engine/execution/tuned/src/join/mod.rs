@@ -8,9 +8,11 @@ mod grace;
 mod library;
 mod probe;
 mod range;
+mod sides;
 
 pub use broadcast::{BroadcastCache, BroadcastNames, TaskBroadcasts};
 pub(crate) use range::RangeJoin;
+pub use sides::{ShuffleBytes, TaskShuffles};
 
 use crate::fallback::{self, Batches};
 use crate::keys::RowLayout;
@@ -93,6 +95,8 @@ pub struct SpillingJoinExec {
     collected: OnceLock<Building<Built>>,
     /// On what it shares with other tasks.
     lease: Arc<OnceLock<Lease>>,
+    /// The join that runs in its place, for all partitions.
+    swapped: OnceLock<Result<Option<Arc<Self>>, Arc<DataFusionError>>>,
     metrics: ExecutionPlanMetricsSet,
 }
 
@@ -127,8 +131,25 @@ impl SpillingJoinExec {
             library: Arc::new(LibraryJoin::new(planned)?),
             collected: OnceLock::new(),
             lease: Arc::default(),
+            swapped: OnceLock::new(),
             metrics: ExecutionPlanMetricsSet::new(),
         })
+    }
+
+    fn with_smaller_build_side(&self, context: &TaskContext) -> Result<Option<Arc<Self>>> {
+        let shuffles = context.session_config().get_extension::<TaskShuffles>();
+        let Some(shuffles) = shuffles.filter(|shuffles| shuffles.has_larger_build_side(&self.planned)) else {
+            return Ok(None);
+        };
+        let swapped = sides::swapped(&self.planned)?;
+        let Some(swapped) = swapped.as_ref().and_then(|swapped| swapped.downcast_ref::<HashJoinExec>())
+        else {
+            return Ok(None);
+        };
+
+        MetricBuilder::new(&self.metrics).global_counter("swapped_sides").add(1);
+        let uses_words = shuffles.may_use_words && Self::suits_words(swapped);
+        Ok(Some(Arc::new(Self { metrics: self.metrics.clone(), ..Self::new(swapped, uses_words)? })))
     }
 
     fn building(&self, partition: usize, grace: GraceJoin) -> Building<Built> {
@@ -296,6 +317,11 @@ impl ExecutionPlan for SpillingJoinExec {
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
+        let swapped = self.swapped.get_or_init(|| self.with_smaller_build_side(&context).map_err(Arc::new));
+        if let Some(swapped) = swapped.clone().map_err(DataFusionError::Shared)? {
+            return swapped.execute(partition, context);
+        }
+
         let grace = GraceJoin {
             join: Arc::clone(&self.planned),
             uses_words: self.uses_words,

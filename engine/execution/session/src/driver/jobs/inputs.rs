@@ -84,7 +84,7 @@ impl StageOutputs {
     }
 
     /// What one task of the consumer is told. `is_split`: this is the shuffle whose producers the assignment may name.
-    pub fn for_reader(&self, reader: &Assignment, is_split: bool) -> v1::StageInput {
+    pub fn for_reader(&self, reader: &Assignment, is_split: bool, partition_bytes: &[u64]) -> v1::StageInput {
         let (wanted, regrouping) = match (self.partitions_per_reader, &reader.partitions) {
             (Some(planned), Some((partitions, used))) => {
                 (partitions.clone(), Some(v1::Regrouping { planned, used: *used }))
@@ -106,6 +106,7 @@ impl StageOutputs {
             first_partition: wanted.start,
             partitions: wanted.end - wanted.start,
             regrouping,
+            bytes: partition_bytes.iter().take(wanted.end as usize).skip(wanted.start as usize).sum(),
             outputs: outputs.filter_map(|output| output.within(&wanted)).collect(),
         }
     }

@@ -88,9 +88,9 @@ impl Runner {
                 )?;
                 job.inputs.insert(*input, made);
             }
-            inputs.push(
-                job.inputs.get(input)?.for_reader(&assignment, Graph::split_input(&shape) == Some(*input)),
-            );
+            let is_split = Graph::split_input(&shape) == Some(*input);
+            let partition_bytes = job.partition_bytes.get(input).map_or(&[][..], Vec::as_slice);
+            inputs.push(job.inputs.get(input)?.for_reader(&assignment, is_split, partition_bytes));
         }
         let readers: u64 = job
             .graph
