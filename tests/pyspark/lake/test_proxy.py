@@ -70,9 +70,10 @@ def test_small_files_are_fetched_ahead_and_once(kind, monkeypatch):
     def hold_one_back(handler, body):
         if "/part-" in handler.path:
             fetched.append(handler.path)
-            if "-c015" in handler.path:
+            if "-c016" in handler.path:
                 late_file_asked.set()
-            if "-c011" in handler.path and not late_file_asked.wait(30):
+            # Neither file is among those whose footers the driver samples.
+            if "-c012" in handler.path and not late_file_asked.wait(30):
                 fetched.clear()
         return forward(handler, body)
 

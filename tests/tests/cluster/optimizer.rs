@@ -177,11 +177,11 @@ const CASES: &[(&str, &str)] = &[
     ),
     (
         "SubplanFusion",
-        "SELECT (SELECT count(*) FROM sale WHERE qty = 1) AS a, (SELECT avg(price) FROM sale WHERE qty = 2) AS b, (SELECT count(*) FROM sale WHERE qty = 99) AS c, (SELECT max(price) FROM sale WHERE qty > 7) AS d FROM maker m, shop h WHERE m.maker = h.shop",
+        "SELECT * FROM (SELECT count(*) AS a FROM sale WHERE qty = 1), (SELECT avg(price) AS b FROM sale WHERE qty = 2), (SELECT count(*) AS c FROM sale WHERE qty = 99), (SELECT max(price) AS d FROM sale WHERE qty > 7)",
     ),
     (
         "SubplanFusion",
-        "WITH w AS (SELECT kind, qty, sum(price) AS p FROM sale s JOIN item i ON s.item = i.item GROUP BY kind, qty) SELECT a.kind, a.p, b.p, c.p FROM w a, w b, w c WHERE a.kind = b.kind AND b.kind = c.kind AND a.qty = 1 AND b.qty = 2 AND c.qty = 3",
+        "WITH w AS (SELECT kind, qty, sum(price) AS p FROM sale s JOIN item i ON s.item = i.item GROUP BY kind, qty) SELECT a.kind, a.p, b.p, c.p FROM w a, w b, w c WHERE a.kind = b.kind AND b.kind = c.kind AND a.qty > 1 AND b.qty > 2 AND c.qty < 8",
     ),
     // The first copy's condition would fail for the rows of the second.
     (
