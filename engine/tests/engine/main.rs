@@ -51,6 +51,7 @@ mod store;
 mod tables;
 mod tasks;
 mod tuned;
+mod unions;
 mod upstream;
 mod warehouse;
 mod write;

@@ -88,7 +88,7 @@ impl Resolver<'_> {
                 let row = self.row_id(&mut rows)?;
                 exprs.extend([lit(number).alias(side), row.alias(place)]);
             }
-            project(rows.plan, exprs)
+            project(if is_union && !all { with_duplicates(rows.plan) } else { rows.plan }, exprs)
         };
         let (left, right) = (side(left, 0)?, side(right, 1)?);
         let plan = match operator {
@@ -324,6 +324,21 @@ impl Resolver<'_> {
         self.filter(&mut rows, is_first)?;
         rows.order_by(hashed.unwrap_or_default());
         Ok(rows)
+    }
+}
+
+/// For a side of `UNION`: in `a UNION b UNION c` it is enough that the last one drops duplicates.
+fn with_duplicates(side: LogicalPlan) -> LogicalPlan {
+    fn is_union(plan: &LogicalPlan) -> bool {
+        match plan {
+            LogicalPlan::Projection(projection) => is_union(&projection.input),
+            _ => matches!(plan, LogicalPlan::Union(_)),
+        }
+    }
+
+    match side {
+        LogicalPlan::Distinct(Distinct::All(rows)) if is_union(&rows) => Arc::unwrap_or_clone(rows),
+        side => side,
     }
 }
 
