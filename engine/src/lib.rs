@@ -15,6 +15,6 @@ mod test_format;
 
 pub use firesteel_runtime::{
     cached, codec, executor, files, filters, memory, network, notices, panics, repeatable, serde, settings,
-    shuffle, store, tables, tasks, test_functions, trailers, transport, version,
+    shuffle, store, tables, tasks, test_functions, thread_cache, trailers, transport, version,
 };
 pub use firesteel_session::{driver, error, launch, local, output, session, sql};

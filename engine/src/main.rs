@@ -1,11 +1,12 @@
 //! `firesteel-engine`: driver and executor in one binary, so that DataFusion is linked once.
 
 use firesteel_engine::freed::FreedMemory;
+use firesteel_engine::thread_cache::ThreadCache;
 use std::ffi::{c_int, c_long};
 use std::process::ExitCode;
 
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: ThreadCache = ThreadCache;
 
 /// mimalloc's `mi_option_purge_delay`, which its bindings do not name.
 const PURGE_DELAY: c_int = 15;

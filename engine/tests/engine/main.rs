@@ -50,12 +50,15 @@ mod statements;
 mod store;
 mod tables;
 mod tasks;
+mod thread_cache;
 mod tuned;
 mod unions;
 mod upstream;
 mod warehouse;
 mod write;
 
+use firesteel_engine::thread_cache::ThreadCache;
+
 /// As in the engine's program. Planning is much quicker with it than with the system's.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: ThreadCache = ThreadCache;

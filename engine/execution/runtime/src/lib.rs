@@ -25,6 +25,7 @@ pub mod store;
 pub mod tables;
 pub mod tasks;
 pub mod test_functions;
+pub mod thread_cache;
 pub mod trailers;
 pub mod transport;
 pub mod version;
