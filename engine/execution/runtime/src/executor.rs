@@ -5,6 +5,7 @@ use crate::filters::{FilterHub, FilterService};
 use crate::memory::free_ended;
 use crate::metering::{Meters, TASK_HEADER};
 use crate::network::{AnswerHere, Network};
+use crate::panics::lock;
 use crate::parcels::Shelf;
 use crate::plans::last_rows::with_yields_after_shuffles;
 use crate::plans::tuned::with_bounded_memory;
@@ -22,6 +23,7 @@ use datafusion_distributed::{
     DistributedExt, Worker, WorkerPlanRewriteEvent, WorkerPlanRewriteEventResponse, WorkerQueryContext,
     WorkerSessionBuilder,
 };
+use firesteel_common::shuffle::OutputId;
 use firesteel_common::{ExecutorLaunch, PortRange};
 use firesteel_macros::outline_futures;
 use firesteel_proto::channel::MAX_HEADER_BYTES;
@@ -34,7 +36,7 @@ use firesteel_tuned::bounded::with_counted_repartitioning;
 use std::convert::Infallible;
 use std::fs::File;
 use std::io::{self, Write};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tonic::service::Routes;
@@ -77,6 +79,8 @@ struct TaskSessions {
     extend: TaskSetup,
     /// Who runs the tasks, once there is one.
     worker: Arc<OnceLock<Worker>>,
+    /// The run of a query that the last task was of.
+    last_query: Mutex<Option<u128>>,
 }
 
 #[async_trait::async_trait]
@@ -88,7 +92,12 @@ impl WorkerSessionBuilder for TaskSessions {
     ) -> Result<SessionState, DataFusionError> {
         let WorkerQueryContext { mut builder, headers } = context;
         let reserved = builder.runtime_env().as_ref().map_or(0, |runtime| runtime.memory_pool.reserved());
+        let task: Option<OutputId> =
+            headers.get(TASK_HEADER).and_then(|task| task.to_str().ok()?.parse().ok());
+        let is_of_last_query =
+            task.as_ref().is_some_and(|task| lock(&self.last_query).replace(task.query) == Some(task.query));
         if let Some(worker) = self.worker.get()
+            && !is_of_last_query
             && reserved > self.cached.memory().bytes()
         {
             free_ended(worker, true);
@@ -98,7 +107,7 @@ impl WorkerSessionBuilder for TaskSessions {
             session::fit_to_memory(config.options_mut(), self.memory_bytes, self.slots)?;
             config.set_extension(Arc::clone(&self.cached));
             config.set_extension(Arc::new(self.filters.clone()));
-            if let Some(task) = headers.get(TASK_HEADER).and_then(|task| task.to_str().ok()?.parse().ok()) {
+            if let Some(task) = task {
                 let meters = self.meters.clone();
                 config.set_distributed_worker_plan_rewrite_handler(move |event: WorkerPlanRewriteEvent| {
                     let plan = with_counted_repartitioning(with_bounded_memory(event.plan)?)?;
@@ -159,6 +168,7 @@ fn services(
         slots: launch.cores.max(1) as usize,
         extend: Arc::clone(&extend),
         worker: Arc::default(),
+        last_query: Mutex::default(),
     };
     let itself = Arc::clone(&sessions.worker);
     let worker =
