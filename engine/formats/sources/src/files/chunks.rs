@@ -5,8 +5,9 @@ use datafusion::error::Result;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use object_store::{GetResult, GetResultPayload, ObjectMeta, ObjectStore, ObjectStoreExt};
+use rustix::buffer::spare_capacity;
+use rustix::io::{pread, retry_on_intr};
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 pub type Chunks = BoxStream<'static, Result<Bytes>>;
@@ -39,9 +40,17 @@ pub(super) fn split(range: Range<u64>, bytes: u64) -> BoxStream<'static, Range<u
     stream::iter(range.step_by(step).map(move |start| start..end.min(start + bytes))).boxed()
 }
 
+/// Into memory that has not been cleared first.
 pub(super) fn read_at(file: &std::fs::File, range: Range<u64>) -> std::io::Result<Bytes> {
-    let mut chunk = vec![0; range.end.saturating_sub(range.start) as usize];
-    file.read_exact_at(&mut chunk, range.start)?;
+    let length = range.end.saturating_sub(range.start) as usize;
+    let mut chunk = Vec::with_capacity(length);
+    while chunk.len() < length {
+        let position = range.start + chunk.len() as u64;
+        if retry_on_intr(|| pread(file, spare_capacity(&mut chunk), position))? == 0 {
+            return Err(std::io::ErrorKind::UnexpectedEof.into());
+        }
+    }
+    chunk.truncate(length);
     Ok(chunk.into())
 }
 
