@@ -15,6 +15,7 @@ use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::execution::SessionStateBuilder;
 use datafusion::physical_plan::{ExecutionPlan, collect};
 use datafusion::prelude::{SessionConfig, SessionContext};
+use firesteel_parquet::decode::hybrid::{self, Hybrid, SLACK};
 use firesteel_parquet::decode::{Column, Selection, snappy};
 use std::sync::Arc;
 
@@ -125,7 +126,7 @@ fn any_rows_of_any_layout_are_those_that_were_written() {
                     selection.reset(window);
                     // A window is loaded for some rows, and then asked for fewer.
                     for _ in 0..2 {
-                        let part = [0, 1, 50, 100, 100][next(5) as usize];
+                        let part = [0, 1, 6, 50, 100, 100][next(6) as usize];
                         let kept = BooleanBuffer::collect_bool(selection.len(), |_| next(100) < part);
                         selection.keep(&kept);
                         expected = filter(&expected, &kept.into()).unwrap();
@@ -142,6 +143,79 @@ fn any_rows_of_any_layout_are_those_that_were_written() {
             first += rows;
         }
     }
+}
+
+#[test]
+fn codes_of_every_width_are_read_with_and_without_vector_instructions() {
+    let mut next = chance(7);
+    for width in 0..=32usize {
+        let (mut bytes, mut expected) = (Vec::new(), Vec::new());
+        for _ in 0..40 {
+            let (count, is_packed) = (1 + next(20) as usize, next(2) == 0);
+            let codes = Vec::from_iter((0..count * 8).map(|_| next(1 << width) as u32));
+            bytes.push(count as u8 * 2 + u8::from(is_packed));
+            if is_packed {
+                let bits = (0..codes.len() * width).map(|bit| codes[bit / width] >> (bit % width) & 1 == 1);
+                bytes.extend_from_slice(&BooleanBuffer::from_iter(bits).values()[..count * width]);
+                expected.extend(codes);
+            } else {
+                bytes.extend_from_slice(&codes[0].to_le_bytes()[..width.div_ceil(8)]);
+                expected.extend(std::iter::repeat_n(codes[0], count));
+            }
+        }
+
+        let decoder = || Hybrid::new(bytes.clone().into(), width as u8);
+        for mut decoder in [decoder(), decoder().portable()] {
+            let mut out = [0; 77 + SLACK];
+            for part in expected.chunks(77) {
+                if next(2) == 0 {
+                    decoder.read(&mut out, part.len()).unwrap();
+                    assert_eq!(&out[..part.len()], part, "{width} bits");
+                    continue;
+                }
+                let mut picked = Vec::from_iter((0..part.len() as u32).filter(|_| next(3) == 0));
+                let wanted = Vec::from_iter(picked.iter().map(|place| part[*place as usize]));
+                decoder.pick(&mut picked, part.len()).unwrap();
+                assert_eq!(picked, wanted, "{width} bits");
+            }
+            assert!(decoder.pick(&mut [], 9).is_err() && decoder.read(&mut out, 9).is_err());
+        }
+    }
+}
+
+#[test]
+fn values_get_the_rows_between_nulls_with_and_without_vector_instructions() {
+    let mut next = chance(8);
+    for (rows, percent) in (1..200).flat_map(|rows| [3, 50, 100].map(|percent| (rows, percent))) {
+        let nulls = BooleanBuffer::collect_bool(rows + 3, |_| next(100) < percent).slice(3, rows);
+        let dense = Vec::from_iter(0..(rows + SLACK) as u32);
+        let mut values = dense.iter().copied();
+        let expected = Vec::from_iter(
+            nulls.iter().map(|is_null| if is_null { u32::MAX } else { values.next().unwrap() }),
+        );
+        for expand in [hybrid::expand, hybrid::expand_portably] {
+            let mut slots = vec![0; rows + SLACK];
+            expand(&nulls, &dense, &mut slots);
+            assert_eq!(slots[..rows], expected);
+        }
+    }
+}
+
+#[tokio::test]
+async fn texts_of_one_length_may_have_others_among_them() {
+    // Two lengths may add up to twice the usual one.
+    let length = |row: usize| match row % 701 {
+        300 => 35,
+        301 => 37,
+        600 => 0,
+        _ => 36 + row / 2000,
+    };
+    let texts = StringArray::from_iter_values(
+        (0..ROWS).map(|row| format!("{row:0>40}")[40 - length(row)..].to_owned()),
+    );
+    let table = RecordBatch::try_from_iter([("key", Arc::new(texts) as ArrayRef)]).unwrap();
+    let file = written(&table, WriterProperties::builder().set_dictionary_enabled(false));
+    assert_eq!(scanned(&file, "SELECT key FROM t").await.0, ROWS);
 }
 
 #[test]
@@ -320,11 +394,13 @@ async fn row_groups_are_pruned_and_the_library_reads_what_it_reads_better() {
     let blooms = written(&table, groups().set_column_bloom_filter_enabled("int64_4".into(), true));
     let value = table["int64_4"].as_primitive::<arrow::datatypes::Int64Type>().value(1200);
     assert_eq!(scanned(&blooms, &format!("SELECT id FROM t WHERE int64_4 = {value}")).await.0, 1000);
-    // One page of many, and deltas.
-    assert_eq!(
-        scanned(&written(&table, layouts().remove(1)), "SELECT utf8_4 FROM t WHERE id = 77").await.0,
-        0
-    );
+    // One page of many, which a small file is not searched for; and deltas.
+    let notes = StringArray::from_iter_values((0..ROWS).map(|row| format!("{row:>2000}")));
+    let large =
+        RecordBatch::try_from_iter([("id", Arc::clone(&table["id"])), ("note", Arc::new(notes))]).unwrap();
+    let paged = |table| written(table, layouts().remove(1));
+    assert_eq!(scanned(&paged(&large), "SELECT note FROM t WHERE id = 77").await.0, 0);
+    assert_eq!(scanned(&paged(&large.slice(0, 500)), "SELECT note FROM t WHERE id = 77").await.0, 500);
     let deltas = WriterProperties::builder()
         .set_writer_version(WriterVersion::PARQUET_2_0)
         .set_dictionary_enabled(false);

@@ -65,3 +65,6 @@ pub const BYTES_READ: &str = "bytes_read";
 
 /// The name of the operator that runs a user's own code, of which nobody knows whether it gives the same rows twice.
 pub const USER_CODE: &str = "PythonExec";
+
+/// The name of the function by which a scan asks our join's table whether a row has a match.
+pub const HASH_LOOKUP: &str = "hash_lookup";

@@ -115,7 +115,10 @@ impl Column {
                 page.read(&mut self.slots, count, &mut self.dense)?;
                 self.position += count;
             }
-            self.has_nulls |= page.read(&mut self.slots[rows.start..], rows.len(), &mut self.dense)?;
+            self.has_nulls |= match selection.within(&rows) {
+                Some(wanted) => page.read_some(&mut self.slots, rows.clone(), wanted, &mut self.dense)?,
+                None => page.read(&mut self.slots[rows.start..], rows.len(), &mut self.dense)?,
+            };
             self.position += rows.len();
             self.pieces.push(Piece { rows, values: page.values().cloned() });
             self.page.take_if(|page| page.left == 0);

@@ -1,7 +1,10 @@
 //! Parquet's mixture of repeated and bit-packed numbers, in which it writes dictionary codes and which values are NULL. Runs are often
 //! a dozen numbers short, so they are written in whole blocks, beyond their ends.
 
+#[cfg(target_arch = "x86_64")]
+use super::avx2::{Avx2, Unpacker};
 use super::corrupt;
+use super::values::NULL;
 use arrow::buffer::BooleanBuffer;
 use bytes::Bytes;
 use parquet::errors::{ParquetError, Result};
@@ -16,6 +19,8 @@ pub struct Hybrid {
     run: Run,
     /// Unpacked with those before them, and not yet asked for.
     spare: Vec<u32>,
+    #[cfg(target_arch = "x86_64")]
+    unpacker: Option<Unpacker>,
 }
 
 #[derive(Clone, Copy)]
@@ -29,13 +34,16 @@ struct Run {
 }
 
 impl Run {
-    #[inline]
+    #[inline(always)]
     fn at(data: &[u8], at: usize, width: usize) -> Option<Self> {
         let (header, length) = varint(data.get(at..)?)?;
         let (at, count) = (at + length, header as usize >> 1);
         if header & 1 == 0 {
             let bytes = data.get(at..at + width.div_ceil(8))?;
-            let value = bytes.iter().rev().fold(0, |value, byte| (value << 8) | u32::from(*byte));
+            let value = match data[at..].first_chunk() {
+                Some(word) => u32::from_le_bytes(*word) & !(u64::MAX << (8 * bytes.len())) as u32,
+                None => bytes.iter().rev().fold(0, |value, byte| (value << 8) | u32::from(*byte)),
+            };
             return Some(Self { value: Some(value), left: count, at: at + bytes.len() });
         }
         // Writers may leave out the padding of the last run.
@@ -52,9 +60,29 @@ fn too_few() -> ParquetError {
     corrupt("a page has fewer values than it says")
 }
 
+fn too_wide() -> ParquetError {
+    corrupt("codes of more than 32 bits")
+}
+
 impl Hybrid {
     pub fn new(data: Bytes, width: u8) -> Self {
-        Self { data, width: width.into(), run: Run { value: None, left: 0, at: 0 }, spare: Vec::new() }
+        Self {
+            data,
+            width: width.into(),
+            run: Run { value: None, left: 0, at: 0 },
+            spare: Vec::new(),
+            #[cfg(target_arch = "x86_64")]
+            unpacker: Unpacker::new(width.into()),
+        }
+    }
+
+    /// As on a CPU without vector instructions of ours.
+    pub fn portable(self) -> Self {
+        Self {
+            #[cfg(target_arch = "x86_64")]
+            unpacker: None,
+            ..self
+        }
     }
 
     /// One bit after the other, without a header.
@@ -66,44 +94,136 @@ impl Hybrid {
     pub fn read(&mut self, out: &mut [u32], count: usize) -> Result<()> {
         let spare = self.spare.len();
         out[..spare].copy_from_slice(&self.spare);
-        macro_rules! by_width {
-            ($($bits:literal)*) => {
-                match self.width {
-                    $($bits => self.runs::<$bits>(out, spare, count).ok_or_else(too_few)?,)*
-                    _ => return Err(corrupt("codes of more than 32 bits")),
-                }
-            };
-        }
-        let end = by_width!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31 32);
+        let end = self.fill(out, spare, count)?;
         self.spare.clear();
         self.spare.extend_from_slice(&out[count..end]);
         Ok(())
     }
 
+    /// Passes `count` numbers, and unpacks only a few: each of `places`, which ascend and are below `count`, becomes the number there.
+    pub fn pick(&mut self, mut places: &mut [u32], count: usize) -> Result<()> {
+        if self.width > 32 {
+            return Err(too_wide());
+        }
+        let mut done = 0;
+        while done < count {
+            if self.spare.is_empty() && self.run.left == 0 {
+                self.run = Run::at(&self.data, self.run.at, self.width).ok_or_else(too_few)?;
+                continue;
+            }
+            let Run { value, left, at } = self.run;
+            let wanted = count - done;
+            let mut replace = |taken: usize, number: &dyn Fn(usize) -> u32| {
+                while let Some(place) = places.first_mut().filter(|place| (**place as usize) < done + taken) {
+                    *place = number(*place as usize - done);
+                    places = &mut std::mem::take(&mut places)[1..];
+                }
+                done += taken;
+            };
+
+            let of_run = left.min(wanted);
+            if !self.spare.is_empty() || value.is_none() && of_run < 8 {
+                // A part of a group of eight.
+                let taken = if self.spare.is_empty() { of_run } else { self.spare.len().min(wanted) };
+                let mut numbers = [0; 8 + SLACK];
+                self.read(&mut numbers, taken)?;
+                replace(taken, &|place| numbers[place]);
+            } else if let Some(value) = value {
+                replace(of_run, &|_| value);
+                self.run.left -= of_run;
+            } else {
+                let groups = of_run / 8;
+                replace(groups * 8, &|place| packed_at(&self.data, at * 8 + place * self.width, self.width));
+                self.run = Run { value, left: left - groups * 8, at: at + groups * self.width };
+            }
+        }
+        Ok(())
+    }
+
     /// Says how many numbers there are then: up to seven more than `count`.
-    fn runs<const WIDTH: usize>(&mut self, out: &mut [u32], mut done: usize, count: usize) -> Option<usize> {
-        let (data, mut run) = (&self.data[..], self.run);
+    fn fill(&mut self, out: &mut [u32], done: usize, count: usize) -> Result<usize> {
+        #[cfg(target_arch = "x86_64")]
+        if let Some(unpacker) = self.unpacker {
+            let end = unpacker.avx2.enabled(
+                #[inline(always)]
+                || self.runs(out, done, count, unpacker),
+            );
+            return end.ok_or_else(too_few);
+        }
+        macro_rules! by_width {
+            ($($bits:literal)*) => {
+                match self.width {
+                    $($bits => self.runs(out, done, count, Portable::<$bits>).ok_or_else(too_few),)*
+                    _ => Err(too_wide()),
+                }
+            };
+        }
+        by_width!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31 32)
+    }
+
+    #[inline(always)]
+    fn runs(
+        &mut self,
+        out: &mut [u32],
+        mut done: usize,
+        count: usize,
+        kernels: impl Kernels,
+    ) -> Option<usize> {
+        let (data, width, mut run) = (&self.data[..], self.width, self.run);
         while done < count {
             if run.left == 0 {
-                run = Run::at(data, run.at, WIDTH)?;
+                run = Run::at(data, run.at, width)?;
             }
             let mut taken = run.left.min(count - done);
             if let Some(value) = run.value {
                 let (first, rest) = out[done..].as_chunks_mut::<SLACK>().0.split_first_mut()?;
-                *first = [value; SLACK];
+                kernels.repeat(value, first);
                 rest.iter_mut()
                     .take(taken.saturating_sub(1) / SLACK)
-                    .for_each(|block| *block = [value; SLACK]);
+                    .for_each(|block| kernels.repeat(value, block));
             } else {
                 let groups = taken.div_ceil(8);
-                unpack::<WIDTH>(data.get(run.at..)?, out[done..].as_chunks_mut().0.get_mut(..groups)?);
-                (run.at, taken) = (run.at + groups * WIDTH, run.left.min(groups * 8));
+                kernels.unpack(data.get(run.at..)?, out[done..].as_chunks_mut().0.get_mut(..groups)?);
+                (run.at, taken) = (run.at + groups * width, run.left.min(groups * 8));
             }
             (run.left, done) = (run.left - taken, done + taken);
         }
         self.run = run;
         Some(done)
     }
+}
+
+/// Writes the numbers of runs of one width.
+pub(super) trait Kernels {
+    fn repeat(&self, value: u32, block: &mut [u32; SLACK]);
+
+    /// Numbers behind the end of `data` get any value.
+    fn unpack(&self, data: &[u8], groups: &mut [[u32; 8]]);
+}
+
+struct Portable<const WIDTH: usize>;
+
+impl<const WIDTH: usize> Kernels for Portable<WIDTH> {
+    #[inline(always)]
+    fn repeat(&self, value: u32, block: &mut [u32; SLACK]) {
+        *block = [value; SLACK];
+    }
+
+    #[inline(always)]
+    fn unpack(&self, data: &[u8], groups: &mut [[u32; 8]]) {
+        unpack::<WIDTH>(data, groups);
+    }
+}
+
+/// The number that begins at this bit.
+#[inline]
+fn packed_at(data: &[u8], bit: usize, width: usize) -> u32 {
+    let bytes = data.get(bit / 8..).unwrap_or_default();
+    let word = match bytes.first_chunk() {
+        Some(word) => u64::from_le_bytes(*word),
+        None => bytes.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte)),
+    };
+    (word >> (bit % 8) & !(u64::MAX << width)) as u32
 }
 
 /// Eight numbers fill whole bytes, so all shifts are constants.
@@ -167,6 +287,33 @@ pub fn nulls(levels: &[u8], rows: usize) -> Result<Option<BooleanBuffer>> {
         (at, row) = (run.at + if run.value.is_none() { run.left / 8 } else { 0 }, row + count);
     }
     Ok(Some(BooleanBuffer::new(words.into_iter().map(u64::to_le).collect(), 0, rows)))
+}
+
+/// Gives each row its next value of `dense`, or [`NULL`]. `nulls` has a bit for each row. Both others have room for all rows and [`SLACK`].
+pub fn expand(nulls: &BooleanBuffer, dense: &[u32], slots: &mut [u32]) {
+    #[cfg(target_arch = "x86_64")]
+    if let Some(avx2) = Avx2::detect() {
+        let slots = slots[..nulls.len().next_multiple_of(8)].as_chunks_mut().0;
+        return avx2.expand(nulls.bit_chunks().iter_padded(), dense, slots);
+    }
+    expand_portably(nulls, dense, slots);
+}
+
+pub fn expand_portably(nulls: &BooleanBuffer, dense: &[u32], slots: &mut [u32]) {
+    let rows = nulls.len();
+    if nulls.count_set_bits() > rows / 6 {
+        slots[..rows].fill(NULL);
+        return (!nulls).set_indices().zip(dense).for_each(|(row, slot)| slots[row] = *slot);
+    }
+    // What lies between two NULLs is copied in whole blocks; the next copy corrects what was too much.
+    let mut row = 0;
+    for (before, null) in nulls.set_indices().chain([rows]).enumerate() {
+        while row < null {
+            slots[row..][..SLACK].copy_from_slice(&dense[row - before..][..SLACK]);
+            row += SLACK;
+        }
+        (slots[null], row) = (NULL, null + 1);
+    }
 }
 
 /// A number of seven bits a byte, and its length.

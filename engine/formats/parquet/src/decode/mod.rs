@@ -1,7 +1,9 @@
 //! From the bytes of a column chunk to arrays. No I/O.
 
+#[cfg(target_arch = "x86_64")]
+mod avx2;
 mod column;
-mod hybrid;
+pub mod hybrid;
 mod page;
 mod selection;
 pub mod snappy;

@@ -1,5 +1,7 @@
 //! A chunk's pages. Each tells, row after row, where its values are; none is converted here.
 
+#[cfg(target_arch = "x86_64")]
+use super::avx2::Avx2;
 use super::hybrid::{self, Hybrid, SLACK};
 use super::values::{Kind, NULL, Values, length_at};
 use super::{corrupt, snappy};
@@ -11,7 +13,11 @@ use parquet::errors::{ParquetError, Result};
 use parquet::file::metadata::ColumnChunkMetaData;
 use parquet::file::reader::{ChunkReader, Length};
 use parquet::file::serialized_reader::SerializedPageReader;
+use std::ops::Range;
 use std::sync::Arc;
+
+/// Where no more than one row in so many is wanted, its code is looked up instead of unpacking all.
+const FEW_ROWS: usize = 12;
 
 /// The one part of a file that has been fetched.
 struct Chunk {
@@ -226,21 +232,53 @@ impl DataPage {
         };
         dense.resize(dense.len().max(rows + SLACK), 0);
         self.read_present(dense, rows - missing)?;
-        if missing > rows / 6 {
-            slots[..rows].fill(NULL);
-            (!&nulls).set_indices().zip(&*dense).for_each(|(row, slot)| slots[row] = *slot);
-            return Ok(true);
-        }
-        // What lies between two NULLs is copied in whole blocks; the next copy corrects what was too much.
-        let mut row = 0;
-        for (before, null) in nulls.set_indices().chain([rows]).enumerate() {
-            while row < null {
-                slots[row..][..SLACK].copy_from_slice(&dense[row - before..][..SLACK]);
-                row += SLACK;
-            }
-            (slots[null], row) = (NULL, null + 1);
-        }
+        hybrid::expand(&nulls, dense, slots);
         Ok(true)
+    }
+
+    /// As [`Self::read`], but only the slots of `wanted` rows have to be written. They ascend, and lie within `rows`, which say
+    /// where in `slots` the next rows belong.
+    pub fn read_some(
+        &mut self,
+        slots: &mut [u32],
+        rows: Range<usize>,
+        wanted: &[u32],
+        dense: &mut Vec<u32>,
+    ) -> Result<bool> {
+        let (Cursor::Codes(codes), true) = (&mut self.cursor, wanted.len() * FEW_ROWS <= rows.len()) else {
+            return self.read(&mut slots[rows.start..], rows.len(), dense);
+        };
+        let nulls = self.nulls.as_ref().map(|all| all.slice(all.len() - self.left, rows.len()));
+        self.left -= rows.len();
+
+        // For each 64 rows, which are NULL and how many before them.
+        let mut missing = 0;
+        let chunks = nulls.as_ref().map(BooleanBuffer::bit_chunks);
+        let words = chunks.iter().flat_map(|chunks| chunks.iter_padded());
+        let words = Vec::from_iter(words.map(|word| {
+            let before = missing;
+            missing += word.count_ones();
+            (word, before)
+        }));
+        let place = |row: u32| {
+            let at = row - rows.start as u32;
+            let (word, before) = words.get(at as usize / 64).copied().unwrap_or_default();
+            (word >> (at % 64) & 1 == 0).then(|| at - before - (word & !(u64::MAX << (at % 64))).count_ones())
+        };
+
+        dense.clear();
+        for row in wanted {
+            let place = place(*row);
+            slots[*row as usize] = place.map_or(NULL, |_| dense.len() as u32);
+            dense.extend(place);
+        }
+        codes.pick(dense, rows.len() - missing as usize)?;
+        check_codes(dense, self.codes)?;
+        for row in wanted {
+            let slot = &mut slots[*row as usize];
+            *slot = *dense.get(*slot as usize).unwrap_or(&NULL);
+        }
+        Ok(missing > 0)
     }
 
     fn read_present(&mut self, room: &mut [u32], count: usize) -> Result<()> {
@@ -249,19 +287,10 @@ impl DataPage {
         }
         let slots = &mut room[..count];
         match &mut self.cursor {
-            Cursor::Codes(_) => {
-                let end = u32::try_from(self.codes).unwrap_or(NULL);
-                if slots.iter().fold(false, |beyond, code| beyond | (*code >= end)) {
-                    return Err(corrupt("a code is not in the dictionary"));
-                }
-            }
+            Cursor::Codes(_) => check_codes(slots, self.codes)?,
             Cursor::Plain { values, next } if matches!(self.kind, Kind::Bytes { .. }) => {
-                let (bytes, mut at) = (values.bytes(), *next);
-                for slot in slots {
-                    *slot = at as u32;
-                    at += 4 + length_at(bytes, at).ok_or_else(|| corrupt("a page ends within a value"))?;
-                }
-                *next = at;
+                *next = text_slots(values.bytes(), *next, slots)
+                    .ok_or_else(|| corrupt("a page ends within a value"))?;
             }
             Cursor::Plain { values, next } => {
                 let first = *next as u32;
@@ -274,4 +303,51 @@ impl DataPage {
         }
         Ok(())
     }
+}
+
+fn check_codes(codes: &[u32], dictionary_size: usize) -> Result<()> {
+    match codes.is_empty() || greatest(codes) < u32::try_from(dictionary_size).unwrap_or(NULL) {
+        true => Ok(()),
+        false => Err(corrupt("a code is not in the dictionary")),
+    }
+}
+
+fn greatest(codes: &[u32]) -> u32 {
+    #[cfg(target_arch = "x86_64")]
+    if let Some(avx2) = Avx2::detect() {
+        return avx2.enabled(
+            #[inline(always)]
+            || codes.iter().copied().fold(0, u32::max),
+        );
+    }
+    codes.iter().copied().fold(0, u32::max)
+}
+
+/// Notes where each text begins, from `at` on, and gives the end of the last. `None` if the bytes end before.
+fn text_slots(bytes: &[u8], mut at: usize, slots: &mut [u32]) -> Option<usize> {
+    /// Each length is found by the one before, so that a walk waits for every load. Keys and digests have one length: after so many
+    /// equal ones the next are only checked.
+    const ALIKE: usize = 64;
+    let mut usual_length = None;
+    for block in slots.chunks_mut(ALIKE) {
+        let first = at;
+        if let Some(length) = usual_length
+            && let Some(texts) = bytes.get(at..at + block.len() * (4 + length))
+            && texts
+                .chunks_exact(4 + length)
+                .fold(true, |all, text| all & text.starts_with(&(length as u32).to_le_bytes()))
+        {
+            block.iter_mut().zip((at..).step_by(4 + length)).for_each(|(slot, at)| *slot = at as u32);
+            at += texts.len();
+            continue;
+        }
+        let mut length = 0;
+        for slot in &mut *block {
+            *slot = at as u32;
+            length = length_at(bytes, at)?;
+            at += 4 + length;
+        }
+        usual_length = (at - first == block.len() * (4 + length)).then_some(length);
+    }
+    Some(at)
 }

@@ -9,11 +9,12 @@ use arrow::datatypes::{Schema, SchemaRef};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{internal_datafusion_err, internal_err};
 use datafusion::error::Result;
-use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_expr::expressions::{Column as ColumnExpr, DynamicFilterPhysicalExpr, InListExpr};
 use datafusion::physical_expr::utils::{collect_columns, conjunction, split_conjunction};
+use datafusion::physical_expr::{PhysicalExprRef, ScalarFunctionExpr};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::joins::HashTableLookupExpr;
+use firesteel_operators::HASH_LOOKUP;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -61,6 +62,12 @@ impl RowTest for Condition {
             None => answers.values().clone(),
         })
     }
+}
+
+fn tests_join_keys(condition: &PhysicalExprRef) -> bool {
+    condition.is::<HashTableLookupExpr>()
+        || condition.is::<InListExpr>()
+        || condition.downcast_ref::<ScalarFunctionExpr>().is_some_and(|call| call.name() == HASH_LOOKUP)
 }
 
 fn columns_of(expr: &PhysicalExprRef) -> Vec<usize> {
@@ -174,9 +181,7 @@ impl Filter {
         }
         // A join's bounds add nothing to its keys.
         let current = dynamic.current()?;
-        let keys = split_conjunction(&current)
-            .into_iter()
-            .find(|part| part.is::<HashTableLookupExpr>() || part.is::<InListExpr>());
+        let keys = split_conjunction(&current).into_iter().find(|part| tests_join_keys(part));
         let has_changed = self.test.is_some();
         self.set(match keys.and_then(FewKeys::of) {
             Some(keys) => Some(Arc::new(keys)),

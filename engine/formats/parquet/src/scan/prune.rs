@@ -25,6 +25,10 @@ pub type Input = Box<dyn AsyncFileReader>;
 
 /// Where the page index leaves less than one row in so many, the library reads: it fetches single pages, we whole chunks.
 const FEW_PAGES: usize = 8;
+/// Row groups of fewer bytes, with all their columns, are read in less time than their page index.
+const PAGE_INDEX_BYTES_MIN: i64 = 2 << 20;
+/// If the bounds of so many row groups rule none out, the rows are in no order that would help with a range.
+const UNORDERED_GROUPS_MIN: usize = 4;
 
 /// The file's columns, in its order, with the table's types where both are stored alike. Writers note in which of Arrow's three forms
 /// they have held a text.
@@ -84,7 +88,10 @@ impl Pruner {
         }
         let groups = groups.build();
         let left = groups.row_group_indexes();
-        if pruning.is_some() && self.has_few_pages(groups, input, &counted).await? {
+        if let Some(pruning) = &pruning
+            && self.is_page_index_promising(pruning, &left, of_range)
+            && self.has_few_pages(groups, input, &counted).await?
+        {
             return Ok(None);
         }
         metrics.files_ranges_pruned_statistics.add_matched(1);
@@ -99,11 +106,13 @@ impl Pruner {
     pub async fn likely_groups(&self, file: &PartitionedFile, input: &mut Input) -> Result<Vec<usize>> {
         let mut groups = self.of_range(file);
         let Some(pruning) = self.pruning() else { return Ok(groups.row_group_indexes().collect()) };
+        let of_range = groups.remaining_row_group_count();
         self.by_statistics(&mut groups, &pruning, &uncounted());
 
-        let left = groups.row_group_indexes().collect();
+        let left = Vec::from_iter(groups.row_group_indexes());
         let is_lookup = !self.bloom_columns(&pruning).is_empty()
-            || self.has_few_pages(groups.build(), input, &uncounted()).await?;
+            || self.is_page_index_promising(&pruning, &left, of_range)
+                && self.has_few_pages(groups.build(), input, &uncounted()).await?;
         Ok(if is_lookup { Vec::new() } else { left })
     }
 
@@ -211,6 +220,14 @@ impl Pruner {
         }
         groups.prune_by_bloom_filters(pruning, metrics, &filters);
         Ok(())
+    }
+
+    /// The index of all columns and row groups is parsed for each split. `left` are those that bounds have left of the split's.
+    fn is_page_index_promising(&self, pruning: &PruningPredicate, left: &[usize], of_split: usize) -> bool {
+        let bytes = left.iter().map(|group| self.footer.metadata().row_group(*group).compressed_size());
+        let is_unordered = left.len() == of_split && of_split >= UNORDERED_GROUPS_MIN;
+        let looks_up_values = !pruning.literal_columns().is_empty();
+        bytes.fold(0, i64::saturating_add) >= PAGE_INDEX_BYTES_MIN && (looks_up_values || !is_unordered)
     }
 
     async fn has_few_pages(
