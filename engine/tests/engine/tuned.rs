@@ -2,14 +2,15 @@
 
 use crate::parquet::chance;
 use crate::spilling::Limit;
-use arrow::array::{ArrayRef, Decimal128Array, Int64Array, RecordBatch, StringViewArray};
+use arrow::array::{ArrayRef, Decimal128Array, Int32Array, Int64Array, RecordBatch, StringViewArray};
 use arrow::compute::concat_batches;
+use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::datasource::MemTable;
 use datafusion::execution::runtime_env::RuntimeEnvBuilder;
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::PhysicalExprRef;
-use datafusion::physical_expr::expressions::{BinaryExpr, col, lit};
+use datafusion::physical_expr::expressions::{BinaryExpr, cast, col, lit};
 use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::{ExecutionPlan, collect};
@@ -107,7 +108,9 @@ async fn a_key_that_a_filter_has_made_constant_is_a_key_like_others() {
 }
 
 /// Dense and sparse numbers, the ends of their range, keys that share a word, and texts that outgrow their words.
-const KEYS: [&str; 16] = [
+const KEYS: [&str; 18] = [
+    "CAST(nullif(sorted, 7) - 9 AS INT)",
+    "CAST(few AS INT); CAST(-nullif(sorted, 3) AS INT)",
     "sorted",
     "9000 - sorted",
     "scattered",
@@ -232,8 +235,8 @@ async fn joins_give_the_same_rows_for_all_keys() {
             (with_keys(keys), format!("{}/{number}.parquet", directory.path().display()));
         run(format!("COPY {table} TO '{file}'")).await;
         run(format!("CREATE OR REPLACE EXTERNAL TABLE p STORED AS PARQUET LOCATION '{file}'")).await;
-        let has_text = keys.contains("text") || keys.contains("Utf8");
-        for broadcast_max in [0, 1 << 30].into_iter().take(1 + usize::from(has_text)) {
+        let is_broadcast_too = number < 3 || keys.contains("text") || keys.contains("Utf8");
+        for broadcast_max in [0, 1 << 30].into_iter().take(1 + usize::from(is_broadcast_too)) {
             for unit in ["", "_rows"] {
                 run(format!(
                     "SET datafusion.optimizer.hash_join_single_partition_threshold{unit} = {broadcast_max}"
@@ -274,6 +277,30 @@ async fn joins_give_the_same_rows_for_all_keys() {
                 assert!(sorted_rows(&found) == sorted_rows(&run(query.clone()).await), "{keys}: {query}");
             }
         }
+    }
+}
+
+#[tokio::test]
+async fn the_texts_of_a_build_side_stay_the_same_when_they_get_a_dictionary() {
+    let context = context();
+    let run = async |query: &str| context.sql(query).await.unwrap().collect().await.unwrap();
+    run("SET datafusion.optimizer.join_reordering = false").await;
+    let text = |number: &str| format!("arrow_cast(repeat('é', 150) || {number}, 'Utf8')");
+    let built = format!(
+        "SELECT sorted, {} AS repeated, {} AS nullable, {} AS unique FROM (SELECT DISTINCT sorted FROM t WHERE sorted % 3 > 0)",
+        text("(sorted % 70)"),
+        text("nullif(sorted % 9, 4)"),
+        text("sorted"),
+    );
+    for kind in ["INNER", "RIGHT"] {
+        let query = format!("SELECT b.*, t.many FROM ({built}) b {kind} JOIN t ON b.sorted = t.sorted");
+        let plan = context.sql(&query).await.unwrap().create_physical_plan().await.unwrap();
+        let plan = plan.transform_up(|node| match node.downcast_ref::<HashJoinExec>() {
+            Some(join) => Ok(Transformed::yes(Arc::new(SpillingJoinExec::new(join, true)?) as _)),
+            None => Ok(Transformed::no(node)),
+        });
+        let found = collect(plan.unwrap().data, context.task_ctx()).await.unwrap();
+        assert!(sorted_rows(&found) == sorted_rows(&run(&query).await), "{kind}");
     }
 }
 
@@ -488,5 +515,30 @@ fn decimals_give_the_same_values_and_errors_at_all_widths() {
                 }
             }
         }
+    }
+}
+
+#[test]
+fn integers_become_decimals_unchecked_only_where_all_of_their_type_fit() {
+    let batch = RecordBatch::try_from_iter([
+        ("int", Arc::new(Int32Array::from(vec![Some(i32::MIN), None, Some(i32::MAX)])) as ArrayRef),
+        ("long", Arc::new(Int64Array::from(vec![Some(i64::MIN), None, Some(i64::MAX)]))),
+    ]);
+    let batch = batch.unwrap();
+    let schema = batch.schema();
+    for (name, precision, scale, fits) in [
+        ("int", 10, 0, true),
+        ("int", 12, 2, true),
+        ("int", 11, 2, false),
+        ("int", 12, -2, false),
+        ("long", 37, 18, true),
+        ("long", 18, 0, false),
+    ] {
+        let plain =
+            cast(col(name, &schema).unwrap(), &schema, DataType::Decimal128(precision, scale)).unwrap();
+        let ours = narrow(&plain, &schema).unwrap();
+        assert_eq!(ours.is_some(), fits, "{plain}");
+        let values = |expr: &PhysicalExprRef| expr.evaluate(&batch).unwrap().into_array(3).unwrap();
+        ours.iter().for_each(|ours| assert_eq!(&values(ours), &values(&plain), "{plain}"));
     }
 }

@@ -1,14 +1,15 @@
 //! Sums, differences and products of decimals whose values have 64 bits. Those cannot leave 128, so nothing is checked but that.
+//! Nor is anything checked where an integer becomes a decimal that has room for all of its type.
 
 use arrow::array::{Array, ArrayRef, AsArray, Datum, Decimal128Array, RecordBatch};
 use arrow::buffer::NullBuffer;
 use arrow::compute::kernels::numeric::{add, mul, sub};
-use arrow::datatypes::{DataType, Decimal128Type, FieldRef, Schema};
+use arrow::datatypes::{DataType, Decimal128Type, FieldRef, Int32Type, Int64Type, Schema};
 use datafusion::common::internal_err;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::logical_expr::{ColumnarValue, Operator};
-use datafusion::physical_expr::expressions::{BinaryExpr, LambdaExpr};
+use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, LambdaExpr};
 use datafusion::physical_expr::{PhysicalExpr, PhysicalExprRef};
 use datafusion::physical_expr_common::datum::apply;
 use std::fmt;
@@ -22,9 +23,12 @@ pub fn narrow(expr: &PhysicalExprRef, schema: &Schema) -> Result<Option<Physical
     }
     let mut is_changed = false;
     let changed = Arc::clone(expr).transform_up(|part| {
-        let Some(narrow) = Narrow::of(&part, schema) else { return Ok(Transformed::no(part)) };
+        let narrow = Narrow::of(&part, schema).map(|narrow| Arc::new(narrow) as PhysicalExprRef);
+        let Some(narrow) = narrow.or_else(|| Some(Arc::new(Widened::of(&part, schema)?))) else {
+            return Ok(Transformed::no(part));
+        };
         is_changed = true;
-        Ok(Transformed::yes(Arc::new(narrow) as _))
+        Ok(Transformed::yes(narrow))
     });
     Ok(Some(changed.data()?).filter(|_| is_changed))
 }
@@ -149,6 +153,88 @@ impl PhysicalExpr for Narrow {
         match children.try_into() {
             Ok(sides) => Ok(Arc::new(Self { sides, ..Self::clone(&self) })),
             Err(children) => internal_err!("{} sides of {}", children.len(), self.operator),
+        }
+    }
+
+    fn fmt_sql(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+/// A cast of integers to decimals that cannot fail.
+#[derive(Debug, Clone, Eq)]
+struct Widened {
+    integers: PhysicalExprRef,
+    /// Ten to the power of the scale.
+    factor: i64,
+    field: FieldRef,
+}
+
+impl PartialEq for Widened {
+    fn eq(&self, other: &Self) -> bool {
+        self.integers.eq(&other.integers) && self.field == other.field
+    }
+}
+
+impl std::hash::Hash for Widened {
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        (&self.integers, &self.field).hash(state);
+    }
+}
+
+impl Widened {
+    fn of(expr: &PhysicalExprRef, schema: &Schema) -> Option<Self> {
+        let cast = expr.downcast_ref::<CastExpr>()?;
+        let DataType::Decimal128(precision, scale) = *cast.cast_type() else { return None };
+        let digits = match cast.expr().data_type(schema).ok()? {
+            DataType::Int32 => 10,
+            DataType::Int64 => 19,
+            _ => return None,
+        };
+        let factor = 10i64.checked_pow(scale.try_into().ok()?)?;
+        let field = expr.return_field(schema).ok()?;
+        (i32::from(precision) - i32::from(scale) >= digits).then(|| Self {
+            integers: Arc::clone(cast.expr()),
+            factor,
+            field,
+        })
+    }
+}
+
+impl fmt::Display for Widened {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "CAST({} AS {})", self.integers, self.field.data_type())
+    }
+}
+
+impl PhysicalExpr for Widened {
+    fn return_field(&self, _: &Schema) -> Result<FieldRef> {
+        Ok(Arc::clone(&self.field))
+    }
+
+    fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
+        let integers = self.integers.evaluate(batch)?;
+        let ColumnarValue::Array(array) = &integers else {
+            return integers.cast_to(self.field.data_type(), None);
+        };
+        let scaled = |integer: i64| i128::from(integer).wrapping_mul(self.factor.into());
+        let decimals: Decimal128Array =
+            match (array.as_primitive_opt::<Int32Type>(), array.as_primitive_opt::<Int64Type>()) {
+                (Some(integers), _) => integers.unary(|integer| scaled(integer.into())),
+                (_, Some(integers)) => integers.unary(scaled),
+                _ => return integers.cast_to(self.field.data_type(), None),
+            };
+        Ok(ColumnarValue::Array(Arc::new(decimals.with_data_type(self.field.data_type().clone()))))
+    }
+
+    fn children(&self) -> Vec<&PhysicalExprRef> {
+        vec![&self.integers]
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<PhysicalExprRef>) -> Result<PhysicalExprRef> {
+        match <[PhysicalExprRef; 1]>::try_from(children) {
+            Ok([integers]) => Ok(Arc::new(Self { integers, ..Self::clone(&self) })),
+            Err(children) => internal_err!("{} arguments of a cast", children.len()),
         }
     }
 

@@ -1,6 +1,7 @@
 //! The build side of a join.
 
-use crate::keys::{GROUPS_MAX, Layout, MISSING, RowLayout, RowTable, WordTable};
+use crate::gather::GatheredColumn;
+use crate::keys::{GROUPS_MAX, Layout, MISSING, PACKED_ROWS, RowLayout, RowTable, WordTable};
 use arrow::array::{ArrayRef, BooleanArray, RecordBatch};
 use arrow::buffer::{BooleanBuffer, NullBuffer};
 use arrow::compute::filter_record_batch;
@@ -12,11 +13,9 @@ use datafusion::functions_aggregate::min_max::{MaxAccumulator, MinAccumulator};
 use datafusion::logical_expr::{Accumulator, ColumnarValue, Operator, Volatility, create_udf};
 use datafusion::physical_expr::expressions::{BinaryExpr, lit};
 use datafusion::physical_expr::{PhysicalExprRef, ScalarFunctionExpr, conjunction};
+use firesteel_operators::HASH_LOOKUP;
 use firesteel_operators::batches::repeated_row_bytes;
 use std::sync::Arc;
-
-/// Keys are packed in parts, so that only the table has all of them.
-const PACKED_ROWS: usize = 4096;
 
 pub fn evaluate(keys: &[PhysicalExprRef], batch: &RecordBatch) -> Result<Vec<ArrayRef>> {
     keys.iter().map(|key| key.evaluate(batch)?.into_array(batch.num_rows())).collect()
@@ -29,7 +28,7 @@ pub fn null_keys(keys: &[ArrayRef]) -> Option<NullBuffer> {
 }
 
 pub struct BuildSide {
-    pub rows: RecordBatch,
+    pub columns: Vec<GatheredColumn>,
     pub row_bytes: usize,
     keys: Vec<ArrayRef>,
     table: KeyTable,
@@ -143,7 +142,8 @@ impl BuildSide {
         let has_duplicates = distinct < count;
         memory.grow(if has_duplicates { (count + distinct) * size_of::<u32>() } else { 0 });
         let duplicates = has_duplicates.then(|| Duplicates::new(&of_rows, distinct));
-        Ok(Some(Self { row_bytes: repeated_row_bytes(&rows), rows, keys, table, duplicates }))
+        let columns = rows.columns().iter().cloned().map(GatheredColumn::new).collect();
+        Ok(Some(Self { row_bytes: repeated_row_bytes(&rows), columns, keys, table, duplicates }))
     }
 
     /// Each key's group, or [`MISSING`].
@@ -177,7 +177,7 @@ impl BuildSide {
             )))))
         };
         let types = self.keys.iter().map(|key| key.data_type().clone()).collect();
-        let name = "hash_lookup";
+        let name = HASH_LOOKUP;
         let function = create_udf(name, types, DataType::Boolean, Volatility::Immutable, Arc::new(has_match));
         let result = Field::new(name, DataType::Boolean, false);
         parts.push(Arc::new(ScalarFunctionExpr::new(

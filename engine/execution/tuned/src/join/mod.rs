@@ -103,15 +103,7 @@ pub struct SpillingJoinExec {
 impl SpillingJoinExec {
     /// Whether our table is faster. With it, a partitioned join leaves its dynamic filter open.
     pub fn suits_words(join: &HashJoinExec) -> bool {
-        let pays = match join.partition_mode() {
-            PartitionMode::Partitioned => true,
-            // A small table of single numbers is as fast in DataFusion's.
-            PartitionMode::CollectLeft => {
-                join.on().len() > 1 || key_types(join).iter().any(DataType::is_string)
-            }
-            PartitionMode::Auto => false,
-        };
-        pays && Self::can_use_words(join)
+        *join.partition_mode() != PartitionMode::Auto && Self::can_use_words(join)
     }
 
     fn can_use_words(join: &HashJoinExec) -> bool {

@@ -6,7 +6,6 @@ use crate::gather::gather;
 use crate::keys::MISSING;
 use arrow::array::{RecordBatch, RecordBatchOptions, UInt32Array};
 use arrow::buffer::BooleanBuffer;
-use arrow::compute::take;
 use datafusion::error::Result;
 use datafusion::logical_expr::JoinType;
 use datafusion::physical_expr::PhysicalExprRef;
@@ -95,6 +94,13 @@ impl Probe {
         self.batch_rows = rows_per_batch(self.side.row_bytes + repeated_bytes, self.batch_size);
         self.batch = batch;
 
+        // The scan below has mostly dropped the rows without a match.
+        let is_one_to_one = self.side.duplicates.is_none() && groups.len() <= self.batch_rows;
+        if is_one_to_one && *self.join.join_type() != JoinType::RightAnti && !groups.contains(&MISSING) {
+            let built = UInt32Array::from_iter_values(groups.iter().map(|group| *group as u32));
+            return self.push_rows(&built, None);
+        }
+
         let matched = BooleanBuffer::collect_bool(groups.len(), |row| groups[row] != MISSING);
         let mut rows = Vec::with_capacity(groups.len());
         match self.join.join_type() {
@@ -134,23 +140,29 @@ impl Probe {
 
     fn push(&mut self, (mut built, probed): Pairs) -> Result<()> {
         let count = probed.len();
-        if count == 0 {
-            return Ok(());
-        }
         let nulls = built
             .contains(&NO_ROW)
             .then(|| BooleanBuffer::collect_bool(count, |at| built[at] != NO_ROW).into());
         built.iter_mut().for_each(|row| *row = if *row == NO_ROW { 0 } else { *row });
         let is_whole = count == self.batch.num_rows() && probed.is_sorted_by(|one, next| one < next);
-        let (built, probed) = (UInt32Array::new(built.into(), nulls), UInt32Array::from(probed));
+        let probed = UInt32Array::from(probed);
+        self.push_rows(&UInt32Array::new(built.into(), nulls), Some(&probed).filter(|_| !is_whole))
+    }
+
+    /// Without `probed`, the rows of the build side are for those of the whole batch.
+    fn push_rows(&mut self, built: &UInt32Array, probed: Option<&UInt32Array>) -> Result<()> {
+        let count = built.len();
+        if count == 0 {
+            return Ok(());
+        }
         let (schema, of_build) =
-            (self.join.schema(), if self.has_build_columns() { self.side.rows.num_columns() } else { 0 });
+            (self.join.schema(), if self.has_build_columns() { self.side.columns.len() } else { 0 });
         let column = |at: usize| {
             let at = self.join.projection.as_ref().map_or(at, |projection| projection[at]);
-            match at.checked_sub(of_build) {
-                None => gather(self.side.rows.column(at), &built),
-                Some(at) if is_whole => Ok(Arc::clone(self.batch.column(at))),
-                Some(at) => Ok(take(self.batch.column(at), &probed, None)?),
+            match (at.checked_sub(of_build), probed) {
+                (None, _) => self.side.columns[at].gather(built),
+                (Some(at), None) => Ok(Arc::clone(self.batch.column(at))),
+                (Some(at), Some(probed)) => gather(self.batch.column(at), probed),
             }
         };
         let columns = (0..schema.fields().len()).map(column).collect::<Result<_>>()?;

@@ -26,7 +26,7 @@ struct Key {
 #[derive(Clone, PartialEq)]
 pub struct Layout {
     keys: Vec<Key>,
-    /// Whether a row's last word has a bit for each key that is NULL.
+    /// Whether a row has a bit for each key that is NULL. They count down from the top of its last word.
     has_nulls: bool,
     pub width: usize,
 }
@@ -68,7 +68,8 @@ impl Layout {
             key.offset = end.next_multiple_of(key.bytes.min(8));
             end = key.offset + key.bytes;
         }
-        let words = end.div_ceil(8) + usize::from(has_nulls);
+        let null_bits = if has_nulls { keys.len() } else { 0 };
+        let words = (end * 8 + null_bits).div_ceil(64);
         let fits = words <= WORDS_MAX
             && (1..=64).contains(&keys.len())
             && keys.iter().all(|key| key.bytes <= TEXT_BYTES_MAX);
@@ -124,7 +125,7 @@ impl Layout {
             for row in (!nulls.inner()).set_indices() {
                 let row = &mut words[row * width..][..width];
                 row[at..at + count].iter_mut().for_each(|word| *word &= !(low_bytes(key.bytes) << shift));
-                row[width - 1] |= 1 << number;
+                row[width - 1] |= null_bit(number);
             }
         }
         Ok(words)
@@ -136,7 +137,7 @@ impl Layout {
         }
         let (width, count) = (self.width, words.len() / self.width);
         let column = |(number, key): (usize, &Key)| {
-            let is_valid = |row: usize| words[(row + 1) * width - 1] & (1 << number) == 0;
+            let is_valid = |row: usize| words[(row + 1) * width - 1] & null_bit(number) == 0;
             let nulls = self.has_nulls.then(|| NullBuffer::new(BooleanBuffer::collect_bool(count, is_valid)));
             let nulls = nulls.filter(|nulls| nulls.null_count() > 0);
             let rows = words.chunks_exact(width).map(|row| &row[key.offset / 8..][..key.bytes.div_ceil(8)]);
@@ -159,6 +160,10 @@ impl Layout {
         };
         self.keys.iter().enumerate().map(column).collect()
     }
+}
+
+fn null_bit(key: usize) -> u64 {
+    1 << (63 - key)
 }
 
 /// Intervals are aligned as their parts are.

@@ -19,6 +19,9 @@ use datafusion::physical_plan::aggregates::order::GroupOrdering;
 use std::ops::Range;
 use std::sync::Arc;
 
+/// A column's keys are packed in parts, so that only the table has all of them.
+pub const PACKED_ROWS: usize = 4096;
+
 /// The first that suits the keys is the fastest.
 enum Table {
     Words(Layout, WordTable),
