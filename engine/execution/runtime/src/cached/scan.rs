@@ -104,6 +104,11 @@ impl CachedScanExec {
         self
     }
 
+    /// Of the whole table, where it was planned.
+    pub fn rows(&self) -> Option<usize> {
+        self.statistics.as_ref()?.num_rows.get_value().copied()
+    }
+
     pub fn table(&self) -> &str {
         &self.table
     }

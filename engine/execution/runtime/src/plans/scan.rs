@@ -37,6 +37,9 @@ pub fn files(node: &Arc<dyn ExecutionPlan>) -> Option<&FileScanConfig> {
 /// Opening so many takes a task a second or more, and its fragment names each of them.
 pub const FILES_PER_TASK: usize = 1000;
 
+/// Rows that executors keep are mostly there to be joined, sorted or read many times, and so many are worth a task whatever their bytes.
+const CACHED_ROWS_PER_TASK: usize = 32 << 10;
+
 /// 0 for anything but DataFusion's own scan of files.
 pub fn file_count(node: &Arc<dyn ExecutionPlan>) -> usize {
     files(node).map_or(0, file_lists::file_count)
@@ -54,7 +57,9 @@ pub fn tasks(event: DesiredTaskCountEvent<'_>) -> Option<Result<DesiredTaskCount
     let partition_bytes = config.file_scan_config_bytes_per_partition.max(1) as u64;
     let partitions = usize::try_from(scan.bytes().div_ceil(partition_bytes)).unwrap_or(usize::MAX);
     let tasks = partitions.div_ceil(event.session_config.target_partitions().max(1));
-    Some(Ok(DesiredTaskCountEventResponse::desired(tasks.max(for_files).min(scan.tasks_max()).max(1))))
+    let cached_rows = event.plan.downcast_ref().and_then(CachedScanExec::rows).unwrap_or(0);
+    let tasks = tasks.max(for_files).max(cached_rows.div_ceil(CACHED_ROWS_PER_TASK));
+    Some(Ok(DesiredTaskCountEventResponse::desired(tasks.min(scan.tasks_max()).max(1))))
 }
 
 /// The planner's question; `None` leaves it to the library.
