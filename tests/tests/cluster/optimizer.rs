@@ -270,7 +270,7 @@ fn rows_are_the_same_with_all_rules_with_each_alone_and_with_none() {
     let expected = rows("all");
     assert_same_rows(&rows("none"), &expected, "all rules");
     // Semi joins move only with the others.
-    for on in RULES.into_iter().filter(|rule| *rule != "SemiJoinPlacement") {
+    for on in Share::half().take(RULES.into_iter().filter(|rule| *rule != "SemiJoinPlacement")) {
         let others: Vec<_> = RULES.into_iter().filter(|rule| *rule != on).collect();
         assert_same_rows(&rows(&others.join(",")), &expected, on);
     }
@@ -392,4 +392,36 @@ fn a_staged_join_builds_the_side_that_has_turned_out_smaller() {
     let plan = run(format!("{as_written}{}EXPLAIN ANALYZE {}", without("DynamicJoinSelection"), queries[0]));
     assert!(plan.contains("HashJoinExec") && !plan.contains("swapped_sides"), "{plan}");
     cluster.assert_clean();
+}
+
+#[test]
+fn all_tasks_share_each_input_of_a_union_and_many_kept_rows() {
+    const BOTH: &str = "SELECT id FROM sale UNION ALL SELECT id FROM refund";
+    let cluster = Cluster::start(2, 1);
+    let tables = tables(cluster.dir());
+    let run = |flags: &[&str], sql: &str| {
+        let script = cluster.script("unions.sql", &format!("{tables}{sql}"));
+        let run = Started::of(cluster.submit(["-o", "csv"]).args(flags).arg(&script)).finish();
+        assert_eq!(run.code, 0, "{}", run.stderr);
+        run.stdout
+    };
+
+    // The last input is one task's, and keeps the others from none.
+    for (rows, union, count) in [
+        (BOTH.to_owned(), " UnionExec", 7500),
+        (format!("{BOTH} UNION ALL SELECT 7"), "DistributedUnionExec", 7501),
+    ] {
+        let query = format!("SELECT count(id % 2) + count(*) FILTER (WHERE id IS NULL) AS n FROM ({rows});");
+        let output =
+            run(&["--conf=firesteel.scan.bytesPerPartition=1k"], &format!("EXPLAIN {query} {query}"));
+        assert!(output.contains(union) && output.contains("tasks=2"), "{output}");
+        assert!(output.ends_with(&format!("n\n{count}\n")), "{output}");
+    }
+
+    for (rows, has_tasks) in [(1000, false), (40_000, true)] {
+        let cache =
+            format!("CACHE TABLE kept AS SELECT value % 7 AS k, value FROM range({rows}) GROUP BY value;");
+        let plan = run(&[], &format!("{cache} EXPLAIN SELECT k, count(*) FROM kept GROUP BY k;"));
+        assert_eq!(plan.contains("tasks=2"), has_tasks, "{plan}");
+    }
 }

@@ -14,8 +14,9 @@ use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::streaming::StreamingTableExec;
+use datafusion::physical_plan::union::UnionExec;
 use datafusion::prelude::SessionContext;
-use datafusion_distributed::{DistributedExt, SessionStateBuilderExt, WorkerResolver};
+use datafusion_distributed::{DistributedExt, NetworkBoundaryExt, SessionStateBuilderExt, WorkerResolver};
 use firesteel_macros::outline_futures;
 use firesteel_operators::range_tasks;
 use firesteel_runtime::panics::lock;
@@ -31,6 +32,9 @@ use url::Url;
 
 /// Bytes of files per partition of a pipelined scan: it is spread over more executors the smaller this is.
 pub const PIPELINED_SCAN_BYTES: usize = 16 << 20;
+
+/// A task with a part of more inputs would run too many at once.
+const EVEN_UNION_INPUTS_MAX: usize = 24;
 
 /// A query as one process would run it.
 #[derive(Debug, Clone)]
@@ -82,12 +86,49 @@ impl Planned {
         }
     }
 
+    /// For a query whose stages run together. The library gives each input of a union tasks of its own, and the query then waits for
+    /// the largest input on few executors. Here every task reads its part of all inputs, unless one of them would keep the stage to
+    /// a single task.
+    pub async fn spread_with_even_unions(
+        &self,
+        state: &mut SessionState,
+        tasks: usize,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        if tasks > 1 && (1..=EVEN_UNION_INPUTS_MAX).contains(&union_inputs(&self.plan)?) {
+            let mut even = state.clone();
+            even.config_mut().set_distributed_children_isolator_unions(false)?;
+            let plan = self.spread(&mut even, tasks).await?;
+            if !has_union_in_one_task(&plan, 1) {
+                *state = even;
+                return Ok(plan);
+            }
+        }
+        self.spread(state, tasks).await
+    }
+
     async fn spread_over(&self, state: &mut SessionState, tasks: usize) -> Result<Arc<dyn ExecutionPlan>> {
         let config = state.config_mut();
         config.set_distributed_worker_resolver(PlannedTasks::new(tasks)?);
         config.set_extension(Arc::new(Known(Mutex::new(Some(Arc::clone(&self.plan))))));
         state.query_planner().create_physical_plan(&self.query, state).await
     }
+}
+
+/// Of all its unions together.
+fn union_inputs(plan: &Arc<dyn ExecutionPlan>) -> Result<usize> {
+    let mut inputs = 0;
+    plan.apply(|node| {
+        inputs += node.downcast_ref::<UnionExec>().map_or(0, |union| union.inputs().len());
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(inputs)
+}
+
+/// `tasks` are those of the stage that `node` is in.
+fn has_union_in_one_task(node: &Arc<dyn ExecutionPlan>, tasks: usize) -> bool {
+    let tasks = node.as_network_boundary().map_or(tasks, |boundary| boundary.input_stage().task_count());
+    node.is::<UnionExec>() && tasks == 1
+        || node.children().into_iter().any(|input| has_union_in_one_task(input, tasks))
 }
 
 /// What one process runs and no executor can be sent: said before the start, and in the user's terms.

@@ -156,7 +156,10 @@ pub async fn prepare(
     if !sizes_stages && mode::scanned_bytes(&planned.plan)? > settings.task_bytes as u64 {
         planned.plan = without_rebalancing(planned.plan)?;
     }
-    let plan = planned.spread(&mut state, tasks).await?;
+    let plan = match by_stage {
+        true => planned.spread(&mut state, tasks).await?,
+        false => planned.spread_with_even_unions(&mut state, tasks).await?,
+    };
     let plan = if sizes_stages { collect_commit_messages(plan)? } else { plan };
     let write =
         planned.commit.clone().map(|protocol| protocol.new_run().map(|run| (protocol, run))).transpose()?;
