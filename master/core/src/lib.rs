@@ -79,8 +79,8 @@ pub use process::{Executors, Notice, Process};
 pub use queues::QueueRefusal;
 pub use scheduler::{
     Account, Contention, Demand, ExecutorRange, Explanation, Ledger, Limit, MAX_GRANTS_PER_ROUND, NOTICE_MS,
-    Obstacle, Preview, Reason, Reasons, Round, Shape, WHOLE_SHARE, is_preemptible, preview, schedule,
-    spare_worker, waiting,
+    Obstacle, Preview, Reason, Reasons, Round, Shape, WHOLE_SHARE, has_whole_cluster, is_preemptible,
+    preview, schedule, spare_worker, waiting,
 };
 pub use standing::{Standing, StandingRefusal};
 pub use state::{

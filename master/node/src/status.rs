@@ -193,6 +193,7 @@ pub fn driver_update(cluster: &Cluster, state: &Arc<ClusterState>, id: &Applicat
         stop,
         stop_reason,
         shuffle_hosts: shuffle_hosts(state, app),
+        has_whole_cluster: app.spec.is_elastic() && firesteel_master_core::has_whole_cluster(state, app),
         spare_worker: spare.map(shuffle_host),
         elastic: state.feature_level() >= ELASTIC_LEVEL,
         ui_url: cluster.application_url(id),

@@ -253,3 +253,47 @@ fn a_busy_application_shrinks_for_one_that_waits() {
     let run = waves.finish();
     assert_eq!((run.code, &*run.stdout), (0, "n\n60000\n"), "{}", run.stderr);
 }
+
+#[test]
+fn a_query_is_pipelined_while_its_application_is_alone_and_gives_way_in_stages() {
+    let cluster = Cluster::start(2, 1);
+    let table = cluster.script("ones.csv", &format!("v\n{}", "1\n".repeat(60_000)));
+    let [growing, alone] = ["growing", "alone"].map(|name| hold::signals(&cluster, name));
+    let count = |signals: &std::path::Path| {
+        format!(
+            "SELECT count(*) AS n FROM '{}' WHERE test_hold(v, 1, '{}') > 0;",
+            table.display(),
+            signals.display()
+        )
+    };
+    // Rows to be cached are made in stages, which bring a second executor.
+    let sql = format!("CACHE TABLE counted AS {} {}", count(&growing), count(&alone));
+    let mut submit = cluster.submit(["--name", "counts", "-o", "csv", "-e", &sql]);
+    for setting in [
+        "spark.dynamicAllocation.enabled=true",
+        "spark.dynamicAllocation.schedulerBacklogTimeout=100ms",
+        "firesteel.test.functions=true",
+        "firesteel.scan.bytesPerPartition=10k",
+    ] {
+        submit.args(["--conf", setting]);
+    }
+    let counts = Started::of(&mut submit);
+    let wait_for_mode = |mode: &str| {
+        wait_for(mode, LIMIT, || {
+            let status = named_application(&cluster, "counts").to_string();
+            if status.contains(mode) { Ok(()) } else { Err(status) }
+        })
+    };
+    hold::wait(&cluster, &growing, 2);
+    hold::go(&growing);
+    hold::wait(&cluster, &alone, 2);
+    wait_for_mode("pipelined (auto");
+
+    let other =
+        cluster.run(["--num-executors=1", "--timeout=60s", "-o", "csv", "-e", "SELECT 6 * 7 AS answer"]);
+    assert_eq!((other.code, other.stdout.as_str()), (0, "answer\n42\n"), "{}", other.stderr);
+    wait_for_mode("given back to others");
+    hold::go(&alone);
+    let run = counts.finish();
+    assert_eq!((run.code, &*run.stdout), (0, "n\n60000\n"), "{}", run.stderr);
+}

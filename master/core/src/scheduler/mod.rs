@@ -42,7 +42,7 @@ pub use preemption::{NOTICE_MS, is_preemptible};
 pub use preview::{Preview, preview};
 pub(crate) use setbacks::pending;
 pub use sharing::Contention;
-pub use spares::spare_worker;
+pub use spares::{has_whole_cluster, spare_worker};
 pub(crate) use why::first_line;
 pub use why::{Explanation, Obstacle, Reasons, waiting};
 

@@ -50,6 +50,8 @@ use tokio::sync::watch;
 
 /// How long a failure is held back until the master says how the executors ended that were seen dead.
 const END_TIMEOUT: Duration = Duration::from_secs(2);
+/// So long a pipelined query may go on with executors beyond its application's share.
+const GIVE_WAY_AFTER: Duration = Duration::from_secs(1);
 /// Runs any number of queries at once: what belongs to one of them is in the session's state that it was planned with.
 pub struct ClusterBackend {
     pub(super) application: ApplicationId,
@@ -230,12 +232,23 @@ impl ClusterBackend {
             return query.run_here(state, planned).await;
         }
         // Which mode fits depends on what the executors have, so they must be there.
-        let choice = choose(settings, &planned, &self.reach.ready().await?, self.reach.is_preemptible())?;
+        let choice = choose(settings, &planned, &self.reach.ready().await?, self.reach.standing())?;
         self.board.mode_chosen(job, choice.to_string());
         if choice.mode == Mode::Staged {
             return query.run_staged(&choice, Some(planned), Purpose::Deliver).await.map(drop);
         }
-        let outcome = query.run_pipelined(&choice, planned).await;
+        let outcome = tokio::select! {
+            outcome = Box::pin(query.run_pipelined(&choice, planned)) => outcome,
+            true = async {
+                self.reach.beyond_share_for(GIVE_WAY_AFTER).await;
+                !outputs.have_begun()
+            }, if choice.gives_way => {
+                let choice = Choice::for_sharing();
+                self.board.restarting(job, "other applications wait for executors");
+                self.board.mode_chosen(job, choice.to_string());
+                return query.run_staged(&choice, None, Purpose::Deliver).await.map(drop);
+            }
+        };
         let Err(RunError::DataFusion(error)) = &outcome else { return outcome };
         let choice = match settings.mode {
             _ if outputs.have_begun() => return outcome,
@@ -283,10 +296,9 @@ impl ClusterBackend {
         let executors = self.reach.running();
         let (choice, purpose) = match choice {
             Some(choice) => (choice, Purpose::Keep),
-            None => (
-                choose(&settings_of(state), planned, &executors, self.reach.is_preemptible())?,
-                Purpose::Deliver,
-            ),
+            None => {
+                (choose(&settings_of(state), planned, &executors, self.reach.standing())?, Purpose::Deliver)
+            }
         };
         // Those that are still to come count, too.
         let (tasks, here) = (self.fleet().planned(), Room::on(&executors));

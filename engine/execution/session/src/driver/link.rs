@@ -43,6 +43,8 @@ pub struct MasterView {
     pub is_elastic: bool,
     /// Another queue may take executors away.
     pub is_preemptible: bool,
+    /// It would get no further executor by asking.
+    pub has_whole_cluster: bool,
     /// Others wait for the room of idle executors.
     pub is_idle_wanted: bool,
     /// So many executors may stay while others have too few.
@@ -316,6 +318,7 @@ fn read_update(update: v1::DriverUpdate) -> MasterView {
         target: update.executor_target,
         is_elastic: update.elastic,
         is_preemptible: update.is_preemptible,
+        has_whole_cluster: update.has_whole_cluster,
         is_idle_wanted: update.is_idle_wanted,
         share: update.executor_share,
         waiting_reason: update.waiting_reason,

@@ -52,7 +52,7 @@ impl Query<'_> {
         }
         let choice = match choice {
             Some(choice) => choice,
-            None => choose(self.settings, &planned, &executors, self.cluster.reach.is_preemptible())?,
+            None => choose(self.settings, &planned, &executors, self.cluster.reach.standing())?,
         };
         cluster.board.mode_chosen(self.job, choice.to_string());
         let mut run = prepare(state, &planned, choice, Room::on(&executors), Purpose::Measure).await?;

@@ -46,6 +46,16 @@ pub struct Choice {
     pub mode: Mode,
     reason: String,
     has_short_tasks: bool,
+    /// Of a pipelined query: it begins again in stages when others wait for its executors.
+    pub gives_way: bool,
+}
+
+/// How the application stands beside others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Standing {
+    pub is_preemptible: bool,
+    /// It has all executors that the cluster has room for, and nobody waits.
+    pub is_alone: bool,
 }
 
 /// What makes the restart of a whole query likely or costly, whatever the size of its files.
@@ -68,7 +78,7 @@ impl fmt::Display for Choice {
 
 impl Choice {
     fn new(mode: Mode, reason: impl Into<String>) -> Self {
-        Self { mode, reason: reason.into(), has_short_tasks: false }
+        Self { mode, reason: reason.into(), has_short_tasks: false, gives_way: false }
     }
 
     /// Of `auto`. Bytes do not tell how long a UDF takes, and a preempted executor would take a whole pipelined query along.
@@ -128,6 +138,10 @@ impl Choice {
     /// A pipelined query would keep all its executors to its end.
     pub fn for_sharing() -> Self {
         Self::new(Mode::Staged, "auto: executors may have to be given back to others")
+    }
+
+    pub fn giving_way(self) -> Self {
+        Self { gives_way: true, ..self }
     }
 
     pub fn for_sized_write() -> Self {

@@ -3,7 +3,7 @@
 
 use crate::driver::fleet::Executor;
 use crate::driver::jobs::{Graph, Purpose, graph};
-use crate::driver::mode::{self, Choice};
+use crate::driver::mode::{self, Choice, Standing};
 use crate::driver::planning::{PIPELINED_SCAN_BYTES, Planned};
 use crate::driver::regrouping::{has_sized_write, without_rebalancing};
 use crate::driver::stages::{
@@ -103,7 +103,7 @@ pub fn choose(
     settings: &Settings,
     planned: &Planned,
     executors: &[Executor],
-    is_preemptible: bool,
+    standing: Standing,
 ) -> Result<Choice> {
     if firesteel_operators::has_accumulators(&planned.query)? {
         return Ok(Choice::for_accumulators());
@@ -116,17 +116,29 @@ pub fn choose(
     let memory = (!executors.is_empty()).then_some(memory);
     let (slots, may_grow) =
         (Room::on(executors).slots, settings.allocation.filter(|rules| executors.len() < rules.max as usize));
-    let risk =
-        mode::Risk { has_udfs: mode::has_udfs(&planned.plan)?, is_preemptible, executors: executors.len() };
+    let risk = mode::Risk {
+        has_udfs: mode::has_udfs(&planned.plan)?,
+        is_preemptible: standing.is_preemptible,
+        executors: executors.len(),
+    };
     let has_grown =
         settings.allocation.is_some_and(|rules| executors.len() > rules.initial.max(rules.min) as usize);
     let has_sized_write = has_sized_write(&planned.plan)?;
-    let staged = Choice::for_risk(risk, files)
-        .or_else(|| has_sized_write.then(Choice::for_sized_write))
-        .or_else(|| has_grown.then(Choice::for_sharing))
-        .or_else(|| Choice::for_growth(files, slots, may_grow?.backlog_timeout))
-        .filter(|_| settings.mode == Mode::Auto);
-    Ok(staged.unwrap_or_else(|| Choice::of(settings.mode, files, slots, memory)))
+    let for_allocation = has_grown
+        .then(Choice::for_sharing)
+        .or_else(|| Choice::for_growth(files, slots, may_grow?.backlog_timeout));
+    // Nobody can join it, and nothing is lost if it has to begin again.
+    let may_give_way = standing.is_alone && planned.commit.is_none() && !risk.has_udfs && files.scanned > 0;
+    let by_size = Choice::of(settings.mode, files, slots, memory);
+    if settings.mode != Mode::Auto {
+        return Ok(by_size);
+    }
+    let staged = Choice::for_risk(risk, files).or_else(|| has_sized_write.then(Choice::for_sized_write));
+    Ok(match (staged, for_allocation) {
+        (None, None) => by_size,
+        (None, Some(_)) if may_give_way => by_size.giving_way(),
+        (Some(staged), _) | (None, Some(staged)) => staged,
+    })
 }
 
 /// Spreads a plan over the tasks that there is room for. `state` is the [session's](state_on).

@@ -3,6 +3,7 @@
 
 use crate::driver::fleet::{Executor, Fleet, LOOK_AGAIN, Readiness};
 use crate::driver::link::MasterView;
+use crate::driver::mode::Standing;
 use crate::driver::progress::ProgressBoard;
 use crate::error::RunError;
 use datafusion_distributed::GetWorkerInfoRequest;
@@ -77,8 +78,28 @@ impl Reach {
         self.fleet().running().cloned().collect()
     }
 
-    pub fn is_preemptible(&self) -> bool {
-        self.0.view.borrow().is_preemptible
+    pub fn standing(&self) -> Standing {
+        let view = self.0.view.borrow();
+        Standing {
+            is_preemptible: view.is_preemptible,
+            is_alone: view.has_whole_cluster && !view.is_idle_wanted && view.share.is_none(),
+        }
+    }
+
+    /// Ends when the application has had more executors than its share for so long.
+    pub async fn beyond_share_for(&self, patience: Duration) {
+        let mut view = self.0.view.clone();
+        let mut since = None;
+        loop {
+            let share = view.borrow_and_update().share;
+            let is_beyond = share.is_some_and(|share| self.fleet().live().count() > share as usize);
+            since = is_beyond.then(|| since.unwrap_or_else(Instant::now));
+            let left = since.map(|since| patience.saturating_sub(since.elapsed()));
+            if left.is_some_and(|left| left.is_zero()) {
+                return;
+            }
+            news(&mut view, left).await;
+        }
     }
 
     pub fn apply(&self, news: MasterView) {
