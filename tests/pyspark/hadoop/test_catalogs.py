@@ -278,6 +278,21 @@ def test_other_partitions_are_not_listed(glue, t):
         glue(f"SELECT n FROM {t}")
 
 
+@pytest.mark.parametrize("catalog", ["ours", "glue"])
+def test_partitions_that_a_join_does_not_choose_are_not_opened(request, site, catalog, t):
+    sql = request.getfixturevalue(catalog)
+    sql(f"CREATE TABLE {t} USING parquet PARTITIONED BY (day) AS SELECT id, int(id % 3) AS day FROM range(9)")
+    sql(f"CREATE TABLE {t}_days USING parquet AS SELECT id AS day, id DIV 2 AS week FROM range(9)")
+    broken = re.sub(r"/day=0/.*", "/broken", sql(f"SELECT _metadata.file_path FROM {t} WHERE day = 0")[0][0])
+    sql(f"INSERT OVERWRITE DIRECTORY '{broken}' USING csv SELECT 'no Parquet'")
+    sql(f"ALTER TABLE {t} ADD PARTITION (day = 5) LOCATION '{broken}'")
+
+    assert sql(f"SELECT sum(id) FROM {t} s JOIN {t}_days d ON s.day = d.day WHERE week = 0") == [[21]]
+    assert sql(f"SELECT sum(id) FROM {t} WHERE day = (SELECT max(day) FROM {t}_days WHERE week = 0)") == [[12]]
+    with refused("broken"):
+        sql(f"SELECT sum(id) FROM {t}")
+
+
 @pytest.mark.long
 def test_partitions_in_several_stores_and_formats(spark, ours, theirs, t, tmp_path):
     theirs(f"CREATE TABLE {t} (a INT, b INT) ROW FORMAT DELIMITED FIELDS TERMINATED BY ',' PARTITIONED BY (p INT)")

@@ -6,6 +6,7 @@ use firesteel_tests::procs::{self, wait_for};
 use firesteel_tests::s3::{self, S3};
 use firesteel_tests::stand_in::{Answer, Request, StandIn};
 use rustix::process::Signal;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -248,6 +249,32 @@ fn more_files_than_a_listing_has_on_a_page_are_all_read() {
     let pages =
         short_pages.asked().iter().filter(|request| request.line.contains("continuation-token=")).count();
     assert!(pages >= 3, "{pages}");
+}
+
+#[test]
+fn a_week_that_a_join_chooses_opens_at_most_twice_its_files() {
+    let Some(s3) = &S3::start() else { return };
+    s3.make_bucket("days");
+    let cluster = Cluster::start(1, 1);
+    let flags = ["--dialect", "spark"];
+    let write = "CREATE TABLE sales USING parquet PARTITIONED BY (day) LOCATION 's3://days/sales' AS SELECT id, int(id % 30) AS day FROM range(90);
+                 CREATE TABLE days USING parquet LOCATION 's3://days/days' AS SELECT id AS day, id DIV 7 AS week FROM range(30)";
+    rows(&submit(&cluster, &s3.endpoint(), &flags, &cluster.script("write.sql", write)));
+
+    let port = s3.port();
+    let counting = StandIn::start(move |_, request| request.clone().pass(port));
+    // A query of small tables keeps the order of its rows, and gets no rules.
+    let join = "SET spark.sql.files.openCostInBytes = 1;
+                SELECT count(id) AS n FROM parquet.`s3://days/sales` s JOIN parquet.`s3://days/days` d ON s.day = d.day WHERE week = 3";
+    let run = submit(&cluster, &counting.endpoint(), &flags, &cluster.script("join.sql", join));
+    assert!(rows(&run).ends_with("n\n21\n"), "{}", run.stdout);
+
+    let asked = counting.asked();
+    let paths = asked.iter().filter_map(|request| request.line.split(' ').nth(1));
+    let opened = BTreeSet::from_iter(
+        paths.filter(|path| path.starts_with("/days/sales/") && path.ends_with(".parquet")),
+    );
+    assert!((7..=14).contains(&opened.len()), "{opened:#?}");
 }
 
 const BUSY: &[u8] =
