@@ -3,24 +3,97 @@
 from __future__ import annotations
 
 import functools
+import time
 from typing import Any
 
+import numpy as np
 import pandas as pd
 import pyarrow as pa
+import pyarrow.compute as pc
+from pyspark.sql import types
 from pyspark.sql.connect.client import core
 from pyspark.sql.conversion import ArrowTableToRowsConversion
-from pyspark.sql.types import StringType
 
 from firesteel import paused_gc
 
 SAMPLE_ROWS = 10_000
+#: Fewer rows are converted before NumPy has begun.
+BULK_ROWS_MIN = 500
+SECONDS_PER_DAY = 86_400
+#: Every system has a local time for these days, and Python a date.
+ORDINARY_DAYS = (np.datetime64("1970-01-03"), np.datetime64("2999-01-01"))
+PYTHON_DAYS = (np.datetime64("0001-01-01"), np.datetime64("9999-12-31"))
+PLAIN_TYPES = (types.BooleanType, types.IntegralType, types.FloatType, types.DoubleType, types.StringType)
 
 
 def install() -> None:
-    ArrowTableToRowsConversion.convert = staticmethod(paused_gc()(ArrowTableToRowsConversion.convert))
+    ArrowTableToRowsConversion.convert = staticmethod(paused_gc()(_by_columns(ArrowTableToRowsConversion.convert)))
     # pandas 3 keeps texts in Arrow's form.
     if hasattr(core, "_convert_arrow_table_to_pandas") and pd.__version__.startswith("2."):
         core._convert_arrow_table_to_pandas = _without_interning(core._convert_arrow_table_to_pandas)
+
+
+def _by_columns(convert: Any) -> Any:
+    """PyArrow makes an object of its own for each date, timestamp and decimal first, and a `Row` takes three calls in Python."""
+
+    @functools.wraps(convert)
+    def wrapper(table: Any, schema: Any, **options: Any) -> Any:
+        if table.num_rows < BULK_ROWS_MIN or not schema.fields or options.get("return_as_tuples"):
+            return convert(table, schema, **options)
+
+        columns = []
+        for at, field in enumerate(schema.fields):
+            values = _in_bulk(table[at], field.dataType)
+            if values is None:
+                values = [row[0] for row in convert(table.select([at]), types.StructType([field]), **options)]
+            columns.append(values)
+
+        names = schema.fieldNames()
+        rows = list(map(functools.partial(tuple.__new__, types.Row), zip(*columns)))
+        for row in rows:
+            row.__dict__["__fields__"] = names
+        return rows
+
+    return wrapper
+
+
+def _in_bulk(column: Any, data_type: Any) -> Any:
+    """The list of its values. None if PySpark has to convert them."""
+    if isinstance(data_type, PLAIN_TYPES):
+        return column.to_pylist()
+    if isinstance(data_type, types.DecimalType) and pa.types.is_decimal(column.type):
+        return column.to_numpy().tolist()
+
+    is_instant = isinstance(data_type, types.TimestampType) and bool(getattr(column.type, "tz", None))
+    is_local = isinstance(data_type, (types.DateType, types.TimestampNTZType))
+    if is_instant and column.type.unit == "us" and _is_within(column, ORDINARY_DAYS):
+        instants = column.to_numpy()
+        return (instants + _utc_offsets(instants)).tolist()
+    if is_local and column.type in (pa.date32(), pa.timestamp("us")) and _is_within(column, PYTHON_DAYS):
+        return column.to_numpy().tolist()
+    return None
+
+
+def _is_within(column: Any, days: tuple[Any, Any]) -> bool:
+    unit, integers = ("D", pa.int32()) if column.type == pa.date32() else ("us", pa.int64())
+    bounds = pc.min_max(column.cast(integers)).as_py()
+    first, last = (int(day.astype(f"datetime64[{unit}]").astype(np.int64)) for day in days)
+    return bounds["min"] is not None and first <= bounds["min"] and bounds["max"] <= last
+
+
+def _utc_offsets(instants: Any) -> Any:
+    """Of this process's time zone, which is asked about single instants only on days on which its offset changes."""
+    seconds = np.where(np.isnat(instants), ORDINARY_DAYS[0], instants).astype("datetime64[s]").astype(np.int64)
+    days, day_of_row = np.unique(seconds // SECONDS_PER_DAY, return_inverse=True)
+
+    def offsets_at(moments: Any) -> Any:
+        return np.array([time.localtime(moment).tm_gmtoff for moment in moments.tolist()], np.int64)
+
+    at_start = offsets_at(days * SECONDS_PER_DAY)
+    changes = (at_start != offsets_at((days + 1) * SECONDS_PER_DAY))[day_of_row]
+    offsets = at_start[day_of_row]
+    offsets[changes] = offsets_at(seconds[changes])
+    return offsets.astype("timedelta64[s]")
 
 
 def _rarely_repeats(column: Any) -> bool:
@@ -34,7 +107,7 @@ def _without_interning(convert: Any) -> Any:
     def wrapper(arrow_table: Any, schema: Any, **options: Any) -> Any:
         texts = {}
         for at, field in enumerate(schema.fields):
-            if isinstance(field.dataType, StringType) and _rarely_repeats(arrow_table[at]):
+            if isinstance(field.dataType, types.StringType) and _rarely_repeats(arrow_table[at]):
                 texts[at] = arrow_table[at]
                 arrow_table = arrow_table.set_column(at, field.name, pa.nulls(len(arrow_table)))
         frame = convert(arrow_table=arrow_table, schema=schema, **options)

@@ -6,6 +6,7 @@ import gc
 import json
 import math
 import queue
+import time
 from decimal import Decimal
 from pathlib import Path
 from unittest import mock
@@ -177,6 +178,33 @@ def test_local_values_are_converted_as_in_java(spark):
     # From 4.1 on, Python makes the texts.
     texts = ["NaN", "1.0E10", "1.25E-5"] if pyspark.__version__ < "4.1" else ["nan", "10000000000.0", "1.25e-05"]
     assert rows == [("x", 1), *zip(texts, [None, 2, 3])]
+
+
+@pytest.mark.parametrize("zone", ["UTC0", "CET-1CEST,M3.5.0,M10.5.0/3"])
+def test_many_rows_are_collected_as_few_are(spark, monkeypatch, zone):
+    columns = [
+        "timestamp_micros(1729980000000000 + id * 61000001) AS around_a_change_of_clocks",
+        "timestamp_seconds(nullif(id % 50, 7) * 9999999 + 999999) AS with_nulls",
+        "timestamp_seconds(-id * 999999) AS old",
+        "CAST(NULL AS TIMESTAMP) AS nothing",
+        "timestampadd(MICROSECOND, int(nullif(id, 9)), TIMESTAMP_NTZ '1600-02-03 04:05:06') AS local",
+        "date_add(DATE '1700-01-01', int(nullif(id, 2)) * 400) AS day",
+        "CAST(nullif(id - 300, 5) / 8 AS DECIMAL(20, 4)) AS amount",
+        "array(id, NULL) AS same",
+        "named_struct('a', id, 'b', map('k', id)) AS same",
+        "binary(string(id))",
+        "string(nullif(id, 3))",
+        "id % 2 = 0",
+        "id / 4",
+    ]
+    with monkeypatch.context() as patch:
+        patch.setenv("TZ", zone)
+        time.tzset()
+        many = spark.range(600).selectExpr(*columns).collect()
+        halves = [spark.range(first, first + 300).selectExpr(*columns).collect() for first in (0, 300)]
+    time.tzset()
+    assert list(map(repr, many)) == list(map(repr, halves[0] + halves[1]))
+    assert many[1].amount == Decimal("-37.375")
 
 
 def test_pandas_gets_nanoseconds(spark):
