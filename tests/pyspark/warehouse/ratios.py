@@ -10,8 +10,21 @@ OURS = ("script", "notebook")
 LONG_SECONDS = 0.5
 WORST_SHOWN = 5
 
+# Quotients of decimals are doubles in DuckDB, which break ties and round halves by chance. A differing answer is asked for again so.
+EXACT_IN_DUCKDB = {
+    "ORDER BY return_ratio)": "ORDER BY round(return_ratio, 12))",
+    "ORDER BY currency_ratio)": "ORDER BY round(currency_ratio, 12))",
+    "round((ss_qty*1.00)/": "round(1e-9 + (ss_qty*1.00)/",
+}
+
 # By engine and query: the seconds of each round. A query that has failed is missing.
 Times = dict[str, dict[int, list[float]]]
+
+
+def exact_in_duckdb(sql: str) -> str:
+    for written, exact in EXACT_IN_DUCKDB.items():
+        sql = sql.replace(written, exact)
+    return sql
 
 
 def is_number(value: Any) -> bool:

@@ -5,10 +5,13 @@ Each engine has one session, and they take turns query by query. A failed query 
 
 import json
 import os
+import signal
 import subprocess
 import sys
 import tempfile
+import threading
 from argparse import Namespace
+from collections import defaultdict
 from contextlib import ExitStack, suppress
 from multiprocessing.connection import Listener, wait
 from pathlib import Path
@@ -19,10 +22,11 @@ import pyarrow.fs
 import speed
 from bucket import Bucket
 from jobs import BUCKET
-from ratios import OURS, Times, difference, print_times
+from ratios import OURS, Times, difference, exact_in_duckdb, print_times
 
 SESSION = str(Path(__file__).resolve().with_name("session.py"))
 REFERENCE = "duckdb"
+SECONDS_BEFORE_KILL = 0.5
 
 
 def drivers() -> set[Path]:
@@ -33,6 +37,29 @@ def drivers() -> set[Path]:
             if program.endswith(b"firesteel-engine") and not arguments.startswith(b"executor"):
                 found.add(process)
     return found
+
+
+def busy_seconds() -> float:
+    """Of the whole machine, so that processes count which have ended."""
+    user, nice, system, _idle, _waiting, *interrupts = map(int, Path("/proc/stat").read_text().split()[1:8])
+    return (user + nice + system + sum(interrupts)) / os.sysconf("SC_CLK_TCK")
+
+
+def kill_a_worker(workers: list[int]) -> None:
+    """With all that it has started, as if its host had failed. The first with an executor is taken."""
+    children = defaultdict(list)
+    for status in Path("/proc").glob("[0-9]*/stat"):
+        with suppress(OSError):
+            parent = int(status.read_text().rpartition(") ")[2].split()[1])
+            children[parent].append(int(status.parent.name))
+
+    def with_descendants(pid: int) -> list[int]:
+        return [pid, *(below for child in children[pid] for below in with_descendants(child))]
+
+    for pid in next(tree for tree in map(with_descendants, workers) if len(tree) > 1):
+        with suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
+    print("  a worker of the script is killed")
 
 
 def environment(engine: str, orders: Namespace) -> dict[str, str]:
@@ -82,8 +109,9 @@ class Session:
 
     def answer(self, sql: str) -> dict[str, Any]:
         try:
+            before = busy_seconds()
             self.connection.send(sql)
-            return self.connection.recv()
+            return {**self.connection.recv(), "cpu_seconds": busy_seconds() - before}
         except (EOFError, OSError):
             return {"error": f"the session has ended: {self.log.read_text()[-300:]}"}
 
@@ -100,8 +128,9 @@ class Session:
 def is_right(session: Session, reference: Session, query: dict[str, Any], rows: list[Any], expected: list[Any]) -> bool:
     found = difference(rows, expected)
     # Ties may lie on either side of a LIMIT.
-    if found and (sql := query["in_total_order"]):
-        again, expected_again = session.answer(sql), reference.answer(sql)
+    if found:
+        sql = query["in_total_order"] or query["sql"]
+        again, expected_again = session.answer(sql), reference.answer(exact_in_duckdb(sql))
         if "rows" in again and "rows" in expected_again:
             found = difference(again["rows"], expected_again["rows"])
     if found:
@@ -112,9 +141,12 @@ def is_right(session: Session, reference: Session, query: dict[str, Any], rows: 
 def run_rounds(sessions: dict[str, Session], orders: Namespace) -> bool:
     times: Times = {engine: {} for engine in sessions}
     faults = dict.fromkeys(sessions, 0)
+    cpu_seconds = dict.fromkeys(sessions, 0.0)
     for round_number in range(orders.rounds):
         for query in orders.queries:
             number = query["number"]
+            if round_number == 0 and number == orders.kill_worker_in:
+                threading.Timer(SECONDS_BEFORE_KILL, kill_a_worker, [orders.worker_pids]).start()
             answers = {engine: session.answer(query["sql"]) for engine, session in sessions.items()}
             expected = answers.get(REFERENCE, {}).get("rows") if round_number == 0 else None
             for engine, answer in answers.items():
@@ -123,12 +155,14 @@ def run_rounds(sessions: dict[str, Session], orders: Namespace) -> bool:
                     faults[engine] += 1
                     continue
                 times[engine].setdefault(number, []).append(answer["seconds"])
+                cpu_seconds[engine] += answer["cpu_seconds"] / orders.rounds
                 if expected is not None and engine in OURS:
                     faults[engine] += not is_right(
                         sessions[engine], sessions[REFERENCE], query, answer["rows"], expected
                     )
 
     print_times(times, [query["number"] for query in orders.queries])
+    print("  CPU time of a round: " + ", ".join(f"{engine} {own:.1f} s" for engine, own in cpu_seconds.items()))
     ours = [engine for engine in sessions if engine in OURS]
     for engine in ours:
         peak = sessions[engine].driver_peak_mib()

@@ -112,6 +112,9 @@ struct Args {
     /// Who runs the queries of `warehouse`. Sail needs scripts/get-store-peers.sh, and Spark --spark.
     #[arg(long, value_delimiter = ',', value_parser = warehouse::ENGINES, default_values = &warehouse::ENGINES[..3])]
     sessions: Vec<String>,
+    /// In `warehouse`, kill a worker of the script half a second into this query. A spare one takes its executor.
+    #[arg(long, value_name = "QUERY")]
+    kill_worker_in: Option<u32>,
     /// Print each request of `store`.
     #[arg(long)]
     trace: bool,

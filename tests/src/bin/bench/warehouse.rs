@@ -55,9 +55,9 @@ fn measure(layout: Layout, args: &Args) -> Option<bool> {
     let python = pyspark::installed("bin/python")?;
     duckdb::installed().map_err(|missing| eprintln!("error: {missing}")).ok()?;
     // A script would keep a notebook from the cores.
-    let start = || pyspark::with_workers(Cluster::start_with(0, args.cores, "16g"), args.workers);
-    let of_script = start()?;
-    let of_notebook = start()?;
+    let start = |workers| pyspark::with_workers(Cluster::start_with(0, args.cores, "16g"), workers);
+    let of_script = start(args.workers + usize::from(args.kill_worker_in.is_some()))?;
+    let of_notebook = start(args.workers)?;
     let minio = if layout.is_in_store() { Some(Minio::start()?) } else { None };
 
     let suite = layout.suite();
@@ -74,6 +74,8 @@ fn measure(layout: Layout, args: &Args) -> Option<bool> {
         "target": target_dir(),
         "submit": binary("submit"),
         "master": of_script.url,
+        "kill_worker_in": args.kill_worker_in,
+        "worker_pids": Vec::from_iter(of_script.workers.iter().map(|worker| worker.pid())),
         "connect": of_notebook.masters[0].ready_text("connect"),
         "spark": args.spark,
         "store_port": minio.as_ref().map(Minio::port),
