@@ -282,7 +282,7 @@ fn rows_are_the_same_on_executors_in_both_modes() {
     let tables = tables(cluster.dir());
     let expected = local(cluster.dir(), &format!("{tables}{}{}", without("all"), all_cases("")));
     let script = cluster.script("cases.sql", &format!("{tables}{}", all_cases("")));
-    for mode in ["pipelined", "staged"] {
+    for mode in Share::half().take(["pipelined", "staged"]) {
         let conf = format!("firesteel.execution.mode={mode}");
         let flags = ["-o", "csv", "--conf", &conf, "--conf", "firesteel.scan.bytesPerPartition=16k"];
         let run = Started::of(cluster.submit(flags).arg(&script)).finish();
