@@ -19,6 +19,8 @@ from firesteel import paused_gc
 SAMPLE_ROWS = 10_000
 #: Fewer rows are converted before NumPy has begun.
 BULK_ROWS_MIN = 500
+#: pandas warns of a "fragmented" frame when one with over 100 blocks gets another column.
+SEPARATE_COLUMNS_MAX = 30
 SECONDS_PER_DAY = 86_400
 #: Every system has a local time for these days, and Python a date.
 ORDINARY_DAYS = (np.datetime64("1970-01-03"), np.datetime64("2999-01-01"))
@@ -30,7 +32,7 @@ def install() -> None:
     ArrowTableToRowsConversion.convert = staticmethod(paused_gc()(_by_columns(ArrowTableToRowsConversion.convert)))
     # pandas 3 keeps texts in Arrow's form.
     if hasattr(core, "_convert_arrow_table_to_pandas") and pd.__version__.startswith("2."):
-        core._convert_arrow_table_to_pandas = _without_interning(core._convert_arrow_table_to_pandas)
+        core._convert_arrow_table_to_pandas = _with_plain_texts(core._convert_arrow_table_to_pandas)
 
 
 def _by_columns(convert: Any) -> Any:
@@ -100,19 +102,27 @@ def _rarely_repeats(column: Any) -> bool:
     return len(column.slice(0, SAMPLE_ROWS).unique()) > 0.95 * SAMPLE_ROWS
 
 
-def _without_interning(convert: Any) -> Any:
-    """PyArrow makes one object of equal texts. Where nearly all differ, looking for them takes most of the time."""
+def _with_plain_texts(convert: Any) -> Any:
+    """PySpark copies all texts twice more than it has to. And PyArrow makes one object of equal texts: where nearly all differ,
+    looking for them takes most of the time."""
 
     @functools.wraps(convert)
     def wrapper(arrow_table: Any, schema: Any, **options: Any) -> Any:
-        texts = {}
+        are_texts = [isinstance(field.dataType, types.StringType) for field in schema.fields]
+        if arrow_table.num_rows < SAMPLE_ROWS or not any(are_texts) or options.get("self_destruct"):
+            return convert(arrow_table=arrow_table, schema=schema, **options)
+
+        columns = {}
         for at, field in enumerate(schema.fields):
-            if isinstance(field.dataType, types.StringType) and _rarely_repeats(arrow_table[at]):
-                texts[at] = arrow_table[at]
-                arrow_table = arrow_table.set_column(at, field.name, pa.nulls(len(arrow_table)))
-        frame = convert(arrow_table=arrow_table, schema=schema, **options)
-        for at, column in texts.items():
-            frame.isetitem(at, column.to_pandas(deduplicate_objects=False))
-        return frame
+            if are_texts[at]:
+                columns[at] = arrow_table[at].to_pandas(deduplicate_objects=not _rarely_repeats(arrow_table[at]))
+            else:
+                alone = convert(arrow_table=arrow_table.select([at]), schema=types.StructType([field]), **options)
+                columns[at] = alone.iloc[:, 0]
+
+        frame = pd.DataFrame(columns, copy=False)
+        frame.columns = pd.Index(schema.names)
+        # A copy joins the columns of one type.
+        return frame if len(columns) <= SEPARATE_COLUMNS_MAX else frame.copy()
 
     return wrapper

@@ -207,6 +207,30 @@ def test_many_rows_are_collected_as_few_are(spark, monkeypatch, zone):
     assert many[1].amount == Decimal("-37.375")
 
 
+@pytest.mark.filterwarnings("error::pandas.errors.PerformanceWarning")
+@pytest.mark.parametrize("more_columns", [0, 100])
+def test_many_rows_come_to_pandas_as_few_do(spark, more_columns):
+    columns = [
+        "id",
+        "concat('row ', id) AS same",
+        "string(nullif(id % 7, 3)) AS same",
+        "CAST(NULL AS STRING) AS nothing",
+        "nullif(id % 5, 1) AS with_nulls",
+        "timestamp_seconds(id * 9999) AS moment",
+        "date_add(DATE '2020-01-01', int(id)) AS day",
+        "CAST(id / 8 AS DECIMAL(20, 4)) AS amount",
+        *[f"id + {at} AS more_{at}" for at in range(more_columns)],
+    ]
+    many = spark.range(10_000).selectExpr(*columns).toPandas()
+    halves = [spark.range(first, first + 5000).selectExpr(*columns).toPandas() for first in (0, 5000)]
+    pd.testing.assert_frame_equal(many, pd.concat(halves, ignore_index=True))
+
+    many["added"] = 1
+    many.loc[0, "id"] = -1
+    many.iloc[0, 1] = "changed"
+    assert many.iloc[0, :2].tolist() == [-1, "changed"]
+
+
 def test_pandas_gets_nanoseconds(spark):
     assert spark.sql("SELECT TIMESTAMP '2020-01-01' AS t").toPandas().t.dtype == "datetime64[ns]"
 
