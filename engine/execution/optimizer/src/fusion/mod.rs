@@ -60,7 +60,9 @@ async fn fuse(
     let Improver { session, costs, .. } = improver;
     let Some(fused) = FusedGrouping::of(family)? else { return Ok(None) };
     let optimized = session.optimizer().optimize(fused.plan.clone(), session, |_, _| {})?;
-    let ordered = improver.reordered(measured(optimized, session).await?)?.plan;
+    // A table that prunes less for the fused conditions may meet a damaged file that no copy reads.
+    let Ok(optimized) = measured(optimized, session).await else { return Ok(None) };
+    let ordered = improver.reordered(optimized)?.plan;
     let Some(Estimate { size, columns, .. }) = Estimate::of(&ordered, costs) else { return Ok(None) };
 
     let part = Shared::new(ordered, name.clone())?;

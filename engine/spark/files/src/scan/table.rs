@@ -25,7 +25,7 @@ use datafusion::datasource::table_schema::TableSchema;
 use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::conjunction;
-use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
+use datafusion::logical_expr::{BinaryExpr, Expr, Operator, TableProviderFilterPushDown, TableType};
 use datafusion::logical_expr::{LogicalPlan, TableScan};
 use datafusion::object_store::ObjectMeta;
 use datafusion::physical_plan::ExecutionPlan;
@@ -361,15 +361,46 @@ impl FilesTable {
         Ok(tables)
     }
 
-    /// The indexes of the files or partitions for whose values all these filters hold.
+    /// What a filter demands of the directories: `(day = 1 AND x > 1) OR (day = 2 AND x > 2)` needs `day = 1 OR day = 2`.
+    fn partition_condition(&self, filter: &Expr) -> Option<Expr> {
+        if self.is_decided(filter) {
+            return Some(filter.clone());
+        }
+        let Expr::BinaryExpr(BinaryExpr { left, op, right }) = filter else { return None };
+        match op {
+            Operator::And => {
+                conjunction([left, right].into_iter().filter_map(|part| self.partition_condition(part)))
+            }
+            Operator::Or => Some(self.partition_condition(left)?.or(self.partition_condition(right)?)),
+            _ => None,
+        }
+    }
+
+    /// The indexes of the files or partitions for whose values these filters may hold.
     fn of_partitions<T>(
         &self,
         session: &dyn Session,
         filters: &[Expr],
         files: &[WithValues<T>],
     ) -> Result<Vec<usize>> {
-        let filters = filters.iter().filter(|filter| self.is_decided(filter)).cloned();
-        let Some(filter) = conjunction(filters) else { return Ok(Vec::from_iter(0..files.len())) };
+        let decided = conjunction(filters.iter().filter(|filter| self.is_decided(filter)).cloned());
+        let all = conjunction(filters.iter().filter_map(|filter| self.partition_condition(filter)));
+        if all != decided {
+            // A part of a filter may fail for values that its other parts would have kept from it.
+            if let Ok(kept) = self.with_values_that_hold(session, all, files) {
+                return Ok(kept);
+            }
+        }
+        self.with_values_that_hold(session, decided, files)
+    }
+
+    fn with_values_that_hold<T>(
+        &self,
+        session: &dyn Session,
+        filter: Option<Expr>,
+        files: &[WithValues<T>],
+    ) -> Result<Vec<usize>> {
+        let Some(filter) = filter else { return Ok(Vec::from_iter(0..files.len())) };
         let schema = Schema::new(self.directories().to_vec());
         let known = DFSchema::try_from(schema.clone())?;
         // Names are qualified by whoever asks.
@@ -444,6 +475,7 @@ impl TableProvider for FilesTable {
                 TableProviderFilterPushDown::Exact
             }
             (false, Content::Parquet(_)) => TableProviderFilterPushDown::Inexact,
+            (false, _) if self.partition_condition(filter).is_some() => TableProviderFilterPushDown::Inexact,
             (false, Content::Text(_) | Content::Connector(_)) => TableProviderFilterPushDown::Unsupported,
         };
         Ok(filters.iter().map(support).collect())
