@@ -21,7 +21,7 @@ import layouts
 import pyarrow.fs
 import speed
 from bucket import Bucket
-from jobs import BUCKET
+from jobs import BUCKET, KEY, REGION
 from ratios import OURS, Times, difference, exact_in_duckdb, print_times
 
 SESSION = str(Path(__file__).resolve().with_name("session.py"))
@@ -78,6 +78,18 @@ def environment(engine: str, orders: Namespace) -> dict[str, str]:
     return variables
 
 
+def store_settings(port: int) -> dict[str, str]:
+    """`submit` sends the environment's keys only with a script that names a store, and a session's does not."""
+    options = {
+        "aws_access_key_id": KEY,
+        "aws_secret_access_key": KEY,
+        "aws_region": REGION,
+        "aws_endpoint": f"http://127.0.0.1:{port}",
+        "aws_allow_http": "true",
+    }
+    return {f"firesteel.store.{name}": value for name, value in options.items()}
+
+
 class Session:
     def __init__(self, engine: str, orders: Namespace, home: Path) -> None:
         home.mkdir()
@@ -85,6 +97,8 @@ class Session:
         settings = dict(setting.split("=", 1) for setting in orders.conf)
         settings["spark.executor.memory"] = orders.executor_memory
         settings["spark.executor.cores"] = str(orders.executor_cores)
+        if orders.proxy_port:
+            settings |= store_settings(orders.proxy_port)
         variables = environment(engine, orders)
         launcher = [variables.get("PYSPARK_PYTHON", sys.executable)]
         if engine == "script":
@@ -100,7 +114,9 @@ class Session:
             self.connection = listener.accept()
         self.connection.send(vars(orders) | {"engine": engine, "settings": settings, "port": orders.proxy_port})
         # So that no query pays for the start of the executors.
-        self.answer(f"SELECT sum(hash(1)) FROM {orders.tables[0]}")
+        first = self.answer(f"SELECT sum(hash(1)) FROM {orders.tables[0]}")
+        if "error" in first:
+            sys.exit(f"error: {engine} does not start: {first['error']}")
         self.drivers = drivers() - others
 
     def check_alive(self) -> None:
@@ -148,6 +164,8 @@ def run_rounds(sessions: dict[str, Session], orders: Namespace) -> bool:
             if round_number == 0 and number == orders.kill_worker_in:
                 threading.Timer(SECONDS_BEFORE_KILL, kill_a_worker, [orders.worker_pids]).start()
             answers = {engine: session.answer(query["sql"]) for engine, session in sessions.items()}
+            progress = (f"{engine} {answer.get('seconds', 0):.2f} s" for engine, answer in answers.items())
+            print(f"round {round_number + 1}, q{number}: {', '.join(progress)}", file=sys.stderr)
             expected = answers.get(REFERENCE, {}).get("rows") if round_number == 0 else None
             for engine, answer in answers.items():
                 if "error" in answer:
