@@ -6,7 +6,7 @@ use firesteel_common::{
 };
 use firesteel_master_core::{
     ClusterState, Command, MAX_FINISHED_APPLICATIONS, MAX_REMOVED_MEMBERS, Outcome, Rejection, apply,
-    feature_level_to_set, invariants, schedule, shuffle_tenants, shuffle_workers,
+    feature_level_to_set, has_whole_cluster, invariants, schedule, shuffle_tenants, shuffle_workers,
 };
 
 /// As the first builds wrote them, before there were members, keys and supervised drivers.
@@ -314,6 +314,24 @@ fn map_outputs_are_kept_where_executors_were_until_the_application_ends() {
     log.finish(id.clone());
     assert_eq!(log.tenants(), [""; 0]);
     assert_eq!(shuffle_workers(log.state.application(&id).unwrap()).len(), 0);
+}
+
+#[test]
+fn an_application_has_the_whole_cluster_when_no_room_is_left_and_nobody_else_has_any() {
+    let cases: [(&[u32], bool); 4] = [(&[4], true), (&[3], false), (&[3, 1], false), (&[4, 1], true)];
+    for (executor_counts, has_all) in cases {
+        let mut log = Log::default();
+        log.registers("worker-1", 1);
+        let mut applications = Vec::new();
+        for count in executor_counts {
+            let spec = ApplicationSpec { executors: ExecutorCount::Exactly(*count), ..spec("any") };
+            let Outcome::Submitted { id } = log.submit(spec, "", 0) else { panic!("not submitted") };
+            log.schedule(NOON_MS);
+            applications.push(id);
+        }
+        let first = log.state.application(&applications[0]).unwrap();
+        assert_eq!(has_whole_cluster(&log.state, first), has_all, "{executor_counts:?}");
+    }
 }
 
 #[test]
