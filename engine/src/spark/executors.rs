@@ -18,6 +18,7 @@ use firesteel_operators::UpdateOwner;
 use firesteel_runtime::notices::{self, Notices};
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::SplitsHotKeys;
+use firesteel_runtime::settings::{EXCLUDED_RULES, SCHEDULER_POOL};
 use firesteel_sources::PlanTarget;
 use firesteel_sources::file_counts::CommittedFiles;
 use firesteel_spark_python::{Environment, Language};
@@ -188,6 +189,7 @@ impl Engine for Executors {
                 claims: Arc::default(),
                 looping: Arc::default(),
                 pool: None,
+                excluded_rules: None,
             }) as _)
         })
     }
@@ -234,6 +236,8 @@ struct OnExecutors {
     looping: Arc<Mutex<Looping>>,
     /// The scheduler pool that the operation's thread has named.
     pool: Option<String>,
+    /// As the client has set them by now.
+    excluded_rules: Option<String>,
 }
 
 /// Whether an operation's queries are one job.
@@ -255,8 +259,19 @@ impl OnExecutors {
         if let Looping::Listed(job) = *looping { Some(job) } else { None }
     }
 
-    fn session(&self, query: &Query) -> &Arc<client::Session> {
+    fn plain_session(&self, query: &Query) -> &Arc<client::Session> {
         if query.in_order { &self.in_order } else { &self.spread }
+    }
+
+    /// With the options of this operation.
+    fn session(&self, query: &Query) -> Result<Arc<client::Session>> {
+        let mut session = Arc::clone(self.plain_session(query));
+        for (key, value) in [(SCHEDULER_POOL, &self.pool), (EXCLUDED_RULES, &self.excluded_rules)] {
+            if let Some(value) = value {
+                session = Arc::new(session.with_option(key, value)?);
+            }
+        }
+        Ok(session)
     }
 }
 
@@ -272,6 +287,13 @@ impl EngineSession for OnExecutors {
             looping: Arc::default(),
             ..Self::clone(&self)
         })
+    }
+
+    fn with_settings(self: Arc<Self>, settings: &Settings) -> Arc<dyn EngineSession> {
+        match settings.get(EXCLUDED_RULES) {
+            Some(rules) => Arc::new(Self { excluded_rules: Some(rules.clone()), ..Self::clone(&self) }),
+            None => self,
+        }
     }
 
     fn context(&self) -> &SessionContext {
@@ -307,13 +329,12 @@ impl EngineSession for OnExecutors {
         label: &str,
         source_line: &str,
     ) -> BoxFuture<'static, Result<SendableRecordBatchStream>> {
-        let session = Arc::clone(self.session(&query));
+        let session = self.session(&query);
         let (label, private) = (firesteel_common::redacted(label).into_owned(), self.private.clone());
         let (source_line, last_job) = (source_line.to_owned(), Arc::clone(&self.last_job));
         let claims = Arc::clone(&self.claims);
-        let pool = self.pool.clone();
         let loop_job = self.loop_job(&label, &source_line);
-        let printer = self.has_python.load(Ordering::Relaxed).then(|| Arc::clone(&session));
+        let printer = self.has_python.load(Ordering::Relaxed).then(|| Arc::clone(&self.spread));
         let show = move || {
             let printer = printer.clone();
             async move {
@@ -324,10 +345,7 @@ impl EngineSession for OnExecutors {
         };
         Box::pin(async move {
             let plan = private_files::carried(with_metrics(query.plan)?, &private)?;
-            let session = match pool {
-                Some(pool) => Arc::new(session.in_pool(&pool)?),
-                None => session,
-            };
+            let session = session?;
             let (job, rows) = match loop_job {
                 Some(job) => (job, session.query_in(job, plan)),
                 None => session.query_from(plan, &label, &source_line),
@@ -394,13 +412,13 @@ impl EngineSession for OnExecutors {
 
     fn explain(&self, query: Query) -> BoxFuture<'_, Result<Explained>> {
         Box::pin(async move {
-            let plans = self.session(&query).explain(&query.plan).await.map_err(external)?;
+            let plans = self.session(&query)?.explain(&query.plan).await.map_err(external)?;
             Ok(Explained { logical: plans.logical, physical: plans.physical })
         })
     }
 
     fn cache(&self, name: &str, query: Query) -> Result<Arc<dyn Cache>> {
-        let maker = self.session(&query).context();
+        let maker = self.plain_session(&query).context();
         Ok(Arc::new(Cached(CachedTable::of(
             name,
             private_files::carried(with_metrics(query.plan)?, &self.private)?,

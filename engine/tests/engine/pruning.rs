@@ -36,7 +36,7 @@ fn data_files(directory: &Path) -> Vec<PathBuf> {
         let path = entry.unwrap().path();
         if path.is_dir() && !path.ends_with("_delta_log") {
             files.extend(data_files(&path));
-        } else if path.extension().is_some_and(|extension| extension == "parquet") {
+        } else if path.extension().is_some_and(|extension| extension == "parquet" || extension == "orc") {
             files.push(path);
         }
     }
@@ -58,6 +58,10 @@ async fn with_tables(directory: &Path, layout: &str, hint: &str) -> ScriptSessio
     session
 }
 
+fn is_of_the_week(file: &Path) -> bool {
+    WEEK.iter().any(|day| file.to_string_lossy().contains(&format!("/day={day}/")))
+}
+
 fn damage(file: &Path) {
     fs::write(file, vec![0; fs::metadata(file).unwrap().len() as usize]).unwrap();
 }
@@ -76,12 +80,59 @@ async fn a_join_opens_only_the_partitions_that_it_chooses() {
         let directory = tempfile::tempdir().unwrap();
         let session = with_tables(directory.path(), &format!("{format} PARTITIONED BY (day)"), "").await;
 
-        let is_needed =
-            |file: &PathBuf| WEEK.iter().any(|day| file.to_string_lossy().contains(&format!("/day={day}/")));
         let files = data_files(&directory.path().join("warehouse/sales"));
-        files.iter().filter(|file| !is_needed(file)).for_each(|file| damage(file));
+        files.iter().filter(|file| !is_of_the_week(file)).for_each(|file| damage(file));
         assert_answers(&session, &QUERIES).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn alternatives_that_also_ask_other_columns_open_only_their_partitions() {
+    let queries = [
+        ("SELECT sum(id) FROM sales WHERE (day = 21 AND id > 21) OR (day = 22 AND id < 99)", "366"),
+        (
+            "SELECT sum(n) FROM (SELECT count(*) AS n FROM sales WHERE day = 21 AND id > 21
+             UNION ALL SELECT count(*) FROM sales WHERE day = 22 AND id > 99)",
+            "3",
+        ),
+        (
+            "SELECT (SELECT sum(id) FROM sales WHERE day = 21) + (SELECT sum(id) FROM sales WHERE day = 22 AND id > 99)",
+            "435",
+        ),
+    ];
+    for format in ["parquet", "orc", "delta"] {
+        let directory = tempfile::tempdir().unwrap();
+        let session = with_tables(directory.path(), &format!("{format} PARTITIONED BY (day)"), "").await;
+
+        // The first alternative fails for the day 0, which has no such row. The second may hold on any day.
+        for (query, answer) in [
+            ("SELECT sum(id) FROM sales WHERE (id = 21 AND 42 / day = 2) OR (id = 22 AND day = 22)", "43"),
+            ("SELECT sum(id) FROM sales WHERE (id = 21 AND day = 21) OR id = 200", "221"),
+        ] {
+            assert_eq!(printed(&session, query).await.unwrap().lines().last(), Some(answer), "{query}");
+        }
+
+        let files = data_files(&directory.path().join("warehouse/sales"));
+        files.iter().filter(|file| !is_of_the_week(file)).for_each(|file| damage(file));
+        assert_answers(&session, &queries).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_switches_a_rule_off_and_on_again() {
+    let directory = tempfile::tempdir().unwrap();
+    let session = with_tables(directory.path(), "parquet PARTITIONED BY (day)", "").await;
+    let set = async |rules: &str| {
+        printed(&session, &format!("SET firesteel.optimizer.excludedRules = {rules}")).await
+    };
+
+    for (rules, prunes) in [("'DynamicPartitionPruning'", false), ("none", true), ("all", false)] {
+        set(rules).await.unwrap();
+        let plan = printed(&session, &format!("EXPLAIN {}", QUERIES[0].0)).await.unwrap();
+        assert_eq!(plan.contains("DynamicPartitionPruning"), prunes, "{plan}");
+    }
+    let refusal = set("JoinOder").await.unwrap_err().to_string();
+    assert!(refusal.contains("JoinOrder"), "{refusal}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

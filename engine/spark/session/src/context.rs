@@ -83,6 +83,7 @@ impl<'a> StatementContext<'a> {
         let database = session.database();
         let functions = session.settings(|settings| function_session(settings, now(), user, database));
         let guard = Arc::new(Guard::new(&settings));
+        let engine = engine.with_settings(&settings);
         warn_of_settings(session, engine.as_ref());
         Self {
             session,

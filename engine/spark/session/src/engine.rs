@@ -52,6 +52,9 @@ pub trait EngineSession: Send + Sync {
     /// caller's local properties, encoded like a form: they may name a scheduler pool.
     fn for_operation(self: Arc<Self>, properties: &str) -> Arc<dyn EngineSession>;
 
+    /// The same session, whose queries follow what the client has set since it began, as far as that may change.
+    fn with_settings(self: Arc<Self>, settings: &BTreeMap<String, String>) -> Arc<dyn EngineSession>;
+
     /// Its runtime has the object stores.
     fn context(&self) -> &SessionContext;
 

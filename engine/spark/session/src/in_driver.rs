@@ -10,6 +10,7 @@ use firesteel_operators::UpdateOwner;
 use firesteel_sources::file_counts::CommittedFiles;
 use firesteel_spark_python::{Environment, Language};
 use futures::future::BoxFuture;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub struct InDriver {
@@ -19,6 +20,10 @@ pub struct InDriver {
 
 impl EngineSession for InDriver {
     fn for_operation(self: Arc<Self>, _properties: &str) -> Arc<dyn EngineSession> {
+        self
+    }
+
+    fn with_settings(self: Arc<Self>, _settings: &BTreeMap<String, String>) -> Arc<dyn EngineSession> {
         self
     }
 

@@ -2,7 +2,7 @@
 
 use crate::extensions::Extensions;
 use firesteel_common::hadoop;
-use firesteel_common::settings::{CONNECTION, WRITE_ID};
+use firesteel_common::settings::{CONNECTION, EXCLUDED_RULES, Property, WRITE_ID};
 use firesteel_sources::warehouse::{WAREHOUSE_DIR, WarehouseSettings};
 use firesteel_spark_settings::{Setting, release_defaults, warning};
 use firesteel_spark_tree::{Condition, SPARK_VERSION};
@@ -173,7 +173,8 @@ impl Settings {
             return Err(Condition::new("CANNOT_MODIFY_STATIC_CONFIG", "46110", message)
                 .with("key", format!("\"{key}\"")));
         }
-        let is_of_session = key == WRITE_ID.about.name || key.starts_with(CONNECTION);
+        let is_of_session =
+            [WRITE_ID.about.name, EXCLUDED_RULES.about.name].contains(&key) || key.starts_with(CONNECTION);
         let name = hadoop::bare_name(key);
         let is_of_application = OF_APPLICATION.iter().any(|prefix| key.starts_with(prefix))
             || hadoop::is_for_stores(name)
@@ -195,6 +196,11 @@ fn check(key: &str, value: &str) -> Result<(), Condition> {
     if key == SPARK_VERSION && release_defaults(value).is_none() {
         let message = format!("{key} is a version of Spark from 3.5 on, not {value}");
         return Err(Condition::new("INVALID_CONF_VALUE.REQUIREMENT", "22022", message));
+    }
+    if key == EXCLUDED_RULES.about.name
+        && let Err(refusal) = EXCLUDED_RULES.value(&Property::of(key, value))
+    {
+        return Err(Condition::new("INVALID_CONF_VALUE.REQUIREMENT", "22022", refusal.to_string()));
     }
     if key == "spark.sql.session.timeZone" && !firesteel_spark_functions::is_time_zone(value) {
         let message = format!("{key}: there is no time zone {value}");

@@ -224,10 +224,10 @@ impl Session {
         Self { session: self.session.in_order(), changes: Mutex::default(), settings, shared }
     }
 
-    /// The same tables and settings, for queries in this pool instead of `firesteel.scheduler.pool`'s.
+    /// The same tables and settings, but for one of those that `SET` can change.
     #[doc(hidden)]
-    pub fn in_pool(&self, pool: &str) -> datafusion::error::Result<Self> {
-        let session = self.session.with_option(SCHEDULER_POOL, pool)?;
+    pub fn with_option(&self, key: &str, value: &str) -> datafusion::error::Result<Self> {
+        let session = self.session.with_option(key, value)?;
         Ok(Self {
             session,
             changes: Mutex::default(),
