@@ -127,8 +127,9 @@ pub fn choose(
     let for_allocation = has_grown
         .then(Choice::for_sharing)
         .or_else(|| Choice::for_growth(files, slots, may_grow?.backlog_timeout));
-    // Nobody can join it, and nothing is lost if it has to begin again.
-    let may_give_way = standing.is_alone && planned.commit.is_none() && !risk.has_udfs && files.scanned > 0;
+    // Nobody can join it, and nobody would notice if it began again.
+    let leaves_traces = planned.commit.is_some() || risk.has_udfs || settings.result_buffer_bytes == 0;
+    let may_give_way = standing.is_alone && !leaves_traces && files.scanned > 0;
     let by_size = Choice::of(settings.mode, files, slots, memory);
     if settings.mode != Mode::Auto {
         return Ok(by_size);
