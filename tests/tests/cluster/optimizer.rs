@@ -407,14 +407,17 @@ fn all_tasks_share_each_input_of_a_union_and_many_kept_rows() {
     };
 
     // The last input is one task's, and keeps the others from none.
-    for (rows, union, count) in [
-        (BOTH.to_owned(), " UnionExec", 7500),
-        (format!("{BOTH} UNION ALL SELECT 7"), "DistributedUnionExec", 7501),
+    for (rows, excluded, is_even, count) in [
+        (BOTH.to_owned(), "none", true, 7500),
+        (BOTH.to_owned(), "EvenUnions", false, 7500),
+        (format!("{BOTH} UNION ALL SELECT 7"), "none", false, 7501),
     ] {
         let query = format!("SELECT count(id % 2) + count(*) FILTER (WHERE id IS NULL) AS n FROM ({rows});");
-        let output =
-            run(&["--conf=firesteel.scan.bytesPerPartition=1k"], &format!("EXPLAIN {query} {query}"));
+        let script = format!("{}EXPLAIN {query} {query}", without(excluded));
+        let output = run(&["--conf=firesteel.scan.bytesPerPartition=1k"], &script);
+        let union = if is_even { " UnionExec" } else { "DistributedUnionExec" };
         assert!(output.contains(union) && output.contains("tasks=2"), "{output}");
+        assert_eq!(output.contains("EvenUnions"), is_even, "{output}");
         assert!(output.ends_with(&format!("n\n{count}\n")), "{output}");
     }
 

@@ -87,23 +87,24 @@ impl Planned {
     }
 
     /// For a query whose stages run together. The library gives each input of a union tasks of its own, and the query then waits for
-    /// the largest input on few executors. Here every task reads its part of all inputs, unless one of them would keep the stage to
-    /// a single task.
+    /// the largest input on few executors. Here every task reads its part of all inputs. `None` without unions, or if one of the
+    /// inputs would keep the stage to a single task.
     pub async fn spread_with_even_unions(
         &self,
         state: &mut SessionState,
         tasks: usize,
-    ) -> Result<Arc<dyn ExecutionPlan>> {
-        if tasks > 1 && (1..=EVEN_UNION_INPUTS_MAX).contains(&union_inputs(&self.plan)?) {
-            let mut even = state.clone();
-            even.config_mut().set_distributed_children_isolator_unions(false)?;
-            let plan = self.spread(&mut even, tasks).await?;
-            if !has_union_in_one_task(&plan, 1) {
-                *state = even;
-                return Ok(plan);
-            }
+    ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+        if tasks <= 1 || !(1..=EVEN_UNION_INPUTS_MAX).contains(&union_inputs(&self.plan)?) {
+            return Ok(None);
         }
-        self.spread(state, tasks).await
+        let mut even = state.clone();
+        even.config_mut().set_distributed_children_isolator_unions(false)?;
+        let plan = self.spread(&mut even, tasks).await?;
+        if has_union_in_one_task(&plan, 1) {
+            return Ok(None);
+        }
+        *state = even;
+        Ok(Some(plan))
     }
 
     async fn spread_over(&self, state: &mut SessionState, tasks: usize) -> Result<Arc<dyn ExecutionPlan>> {

@@ -169,9 +169,14 @@ pub async fn prepare(
     if !sizes_stages && mode::scanned_bytes(&planned.plan)? > settings.task_bytes as u64 {
         planned.plan = without_rebalancing(planned.plan)?;
     }
-    let plan = match by_stage {
-        true => planned.spread(&mut state, tasks).await?,
-        false => planned.spread_with_even_unions(&mut state, tasks).await?,
+    let with_even_unions = match !by_stage && is_on(Rule::EvenUnions, state.config_options()) {
+        true => planned.spread_with_even_unions(&mut state, tasks).await?,
+        false => None,
+    };
+    planned.rules.extend(with_even_unions.is_some().then_some(Rule::EvenUnions));
+    let plan = match with_even_unions {
+        Some(plan) => plan,
+        None => planned.spread(&mut state, tasks).await?,
     };
     let plan = if sizes_stages { collect_commit_messages(plan)? } else { plan };
     let write =
