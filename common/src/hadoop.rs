@@ -1,8 +1,14 @@
 //! Hadoop's and Hive's settings. Those that say where data goes, or as whom, are followed or refused.
 
+mod azure;
+mod google;
+pub mod keytab;
+mod s3;
 mod store_options;
 
-pub use store_options::StoreAddress;
+pub use google::GoogleLogin;
+pub use s3::{S3Requests, replaces_by_committer};
+pub use store_options::{StoreAddress, StoreSettings};
 
 use crate::key_table::{KeyClass, KeyRule, KeyTable};
 use std::collections::BTreeMap;
@@ -16,6 +22,9 @@ pub const USER: &str = "user.name";
 
 /// The setting with an application's delegation tokens: Hadoop's token file, in Base64.
 pub const DELEGATION_TOKENS: &str = "firesteel.store.hadoop.delegation.tokens";
+
+/// The names of these settings hold paths, whose letter case counts.
+pub const MOUNT_TABLE: &str = "fs.viewfs.mounttable.";
 
 const OBJECT_STORES: [&str; 4] = ["s3", "azure", "gcs", "oss"];
 const SESSION: [&str; 5] = ["paths", "warehouse", "metastore", "thrift", "embedded"];
@@ -141,99 +150,7 @@ pub fn qualified(settings: &Settings, path: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pyspark::translated;
     use crate::secret::names_a_secret;
-    use crate::settings::STORE;
-
-    fn options([scope, user, host]: [&str; 3], settings: &str) -> Result<BTreeMap<String, String>, String> {
-        let all: Vec<_> = settings
-            .split_whitespace()
-            .filter_map(|setting| setting.split_once('='))
-            .flat_map(|(key, value)| translated(&format!("spark.hadoop.{key}"), value))
-            .map(|(key, value)| (key[STORE.len()..].to_lowercase(), value))
-            .collect();
-        StoreAddress { scope, user, host }.options(&all).map(BTreeMap::from_iter)
-    }
-
-    #[test]
-    fn a_bucket_has_its_own_key_and_endpoint() {
-        let settings = "fs.s3a.access.key=all fs.s3a.session.token=t fs.s3a.bucket.a.b.access.key=own fs.s3a.bucket.a.b.endpoint=there";
-        let own = options(["s3", "", "a.b"], settings).unwrap();
-
-        assert_eq!(Vec::from_iter(own.values()), ["own", "https://there"]);
-        assert_eq!(options(["s3", "", "a"], settings).unwrap()["aws_access_key_id"], "all");
-    }
-
-    #[test]
-    fn a_container_has_its_own_token() {
-        let settings = "fs.azure.sas.one.x.blob.core.windows.net=t";
-
-        assert_eq!(
-            options(["azure", "one", "x.blob.core.windows.net"], settings).unwrap()["azure_storage_sas_key"],
-            "t"
-        );
-        assert!(options(["azure", "two", "x.blob.core.windows.net"], settings).unwrap().is_empty());
-    }
-
-    #[test]
-    fn only_the_store_that_a_setting_is_for_refuses_it() {
-        for (scope, setting) in [
-            ("s3", "fs.s3a.encryption.algorithm=CSE-KMS"),
-            ("s3", "fs.s3a.bucket.b.server-side-encryption-algorithm=SSE-C"),
-            ("s3", "fs.s3a.aws.credentials.provider=x.AssumedRoleCredentialProvider"),
-            ("s3", "fs.s3a.aws.credentials.provider=x.ProfileCredentialsProvider"),
-            ("azure", "fs.azure.account.auth.type.b=OAuth"),
-            ("gcs", "fs.gs.encryption.key=k"),
-        ] {
-            for used in ["s3", "azure", "gcs", "hdfs"] {
-                assert_eq!(options([used, "", "b"], setting).is_err(), used == scope, "{setting} on {used}");
-            }
-        }
-    }
-
-    #[test]
-    fn a_setting_that_changes_no_row_is_ignored_with_a_warning() {
-        for (scope, name) in [
-            ("s3", "fs.s3a.acl.default"),
-            ("s3", "fs.s3a.bucket.b.create.storage.class"),
-            ("gcs", "fs.gs.proxy.address"),
-        ] {
-            assert!(options([scope, "", "b"], &format!("{name}=x")).unwrap().is_empty());
-            let (ours, _) = translated(&format!("spark.hadoop.{name}"), "x").remove(0);
-            assert!(store_warning(&ours, "x").unwrap().starts_with(&format!("{name} is ignored: ")));
-        }
-        assert_eq!(store_warning("spark.hadoop.fs.s3a.acl.default", "Private"), None);
-
-        let (trash, _) = translated("spark.hadoop.fs.trash.interval", "1440").remove(0);
-        assert!(store_warning(&trash, "1440").unwrap().contains("delete files on HDFS at once"));
-        assert_eq!(store_warning(&trash, "0"), None);
-    }
-
-    #[test]
-    fn a_buckets_encryption_wins_under_either_name() {
-        let settings = "fs.s3a.encryption.algorithm=AES256 fs.s3a.bucket.b.server-side-encryption-algorithm=SSE-KMS fs.s3a.encryption.key=k";
-        assert_eq!(Vec::from_iter(options(["s3", "", "b"], settings).unwrap().values()), ["aws:kms", "k"]);
-    }
-
-    #[test]
-    fn oauth_takes_the_place_of_the_account_key() {
-        let settings = "fs.azure.account.key=k fs.azure.account.auth.type.h=OAuth \
-            fs.azure.account.oauth.provider.type=x.ClientCredsTokenProvider fs.azure.account.oauth2.client.id=id \
-            fs.azure.account.oauth2.client.secret=s fs.azure.account.oauth2.client.endpoint=https://login/t/oauth2/token";
-        let own = options(["azure", "c", "h"], settings).unwrap();
-        assert_eq!(Vec::from_iter(own.values()), ["https://login", "id", "s", "t"]);
-        assert_eq!(options(["azure", "c", "other"], settings).unwrap()["azure_storage_account_key"], "k");
-    }
-
-    #[test]
-    fn oss_gets_no_key_of_s3() {
-        let settings = "fs.s3a.access.key=a fs.s3a.secret.key=b fs.oss.endpoint=oss-eu.example";
-        assert!(options(["oss", "", "b"], settings).is_err());
-
-        let own = options(["oss", "", "b"], &format!("{settings} fs.oss.accessKeyId=own")).unwrap();
-        assert_eq!(own["aws_endpoint"], "https://b.oss-eu.example");
-        assert!(!own.contains_key("aws_secret_access_key"));
-    }
 
     #[test]
     fn the_default_file_system_completes_paths() {
@@ -245,6 +162,13 @@ mod tests {
         for path in ["", "file:/t", "hdfs://other/t", "s3a://b/t"] {
             assert_eq!(qualified(&settings, path), None);
         }
+    }
+
+    #[test]
+    fn a_setting_that_changes_no_row_is_ignored_with_a_warning() {
+        let (trash, _) = crate::pyspark::translated("spark.hadoop.fs.trash.interval", "1440").remove(0);
+        assert!(store_warning(&trash, "1440").unwrap().contains("delete files on HDFS at once"));
+        assert_eq!(store_warning(&trash, "0"), None);
     }
 
     #[test]

@@ -48,37 +48,16 @@ pub fn our_name(key: &str) -> Option<String> {
 }
 
 fn renamed(key: &str) -> Option<String> {
-    let store = |option: &str| Some(format!("{STORE}{option}"));
     match key.strip_prefix("spark.")? {
         "pyspark.python" | "pyspark.driver.python" => Some(settings::PYTHON.about.name.to_owned()),
         "driver.maxResultSize" => Some(settings::RESULT_MAX.about.name.to_owned()),
-        "hadoop.fs.s3a.access.key" => store("aws_access_key_id"),
-        "hadoop.fs.s3a.secret.key" => store("aws_secret_access_key"),
-        "hadoop.fs.s3a.session.token" => store("aws_session_token"),
-        "hadoop.fs.s3a.endpoint" => store("aws_endpoint"),
-        "hadoop.fs.s3a.endpoint.region" => store("aws_region"),
-        name => match name.strip_prefix("sql.catalog.").and_then(|rest| rest.split_once('.')) {
-            // As the catalogs of Iceberg and Paimon call them.
-            Some((_, "s3.access-key-id" | "s3.access-key")) => store("aws_access_key_id"),
-            Some((_, "s3.secret-access-key" | "s3.secret-key")) => store("aws_secret_access_key"),
-            Some((_, "s3.session-token")) => store("aws_session_token"),
-            Some((_, "s3.endpoint")) => store("aws_endpoint"),
-            Some((_, "client.region" | "s3.region")) => store("aws_region"),
-            _ => settings::from_spark(key),
-        },
+        _ => settings::from_spark(key),
     }
 }
 
-/// The settings of ours that one of Spark's stands for. Hadoop takes an endpoint without a scheme, and plain HTTP without being told.
+/// The settings of ours that one of Spark's stands for.
 pub fn translated(key: &str, value: &str) -> Vec<(String, String)> {
-    let Some(name) = our_name(key) else { return Vec::new() };
-    match name.ends_with("aws_endpoint") {
-        true if value.starts_with("http://") => {
-            vec![(name, value.to_owned()), (format!("{STORE}allow_http"), "true".to_owned())]
-        }
-        true if !value.contains("://") => vec![(name, format!("https://{value}"))],
-        _ => vec![(name, value.to_owned())],
-    }
+    Vec::from_iter(our_name(key).map(|name| (name, value.to_owned())))
 }
 
 /// SQL from its first word on.

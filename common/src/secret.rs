@@ -34,7 +34,8 @@ impl fmt::Debug for Secret {
 /// Options of the object store begin so.
 const STORE: &str = "firesteel.store.";
 /// Options of stores that are nobody's secret, without the provider that they begin with. All others may be keys, or hold some.
-const HARMLESS: [&str; 33] = [
+const HARMLESS: [&str; 34] = [
+    crate::aws::PROFILE,
     "account_name",
     "allow_http",
     "allow_invalid_certificates",
@@ -88,6 +89,11 @@ const PROVIDERS: [&str; 4] = ["aws_", "azure_storage_", "azure_", "google_"];
 /// a little more; an option of the object store unless it is known to be harmless.
 pub fn names_a_secret(setting: &str) -> bool {
     let name = setting.to_ascii_lowercase();
+    let of_hadoop =
+        name.strip_prefix(STORE).and_then(|option| option.strip_prefix(crate::hadoop::STORE_OPTION));
+    if let Some(setting) = of_hadoop.filter(|setting| setting.starts_with("fs.")) {
+        return names_a_secret(setting);
+    }
     if let Some(option) = name.strip_prefix(STORE) {
         let rest = PROVIDERS.iter().find_map(|provider| option.strip_prefix(provider)).unwrap_or(option);
         return !HARMLESS.contains(&rest);
@@ -111,6 +117,7 @@ pub fn names_a_secret(setting: &str) -> bool {
         "customerkey",
         "authorization",
         "jaasconfig",
+        "ssekey",
         "keystorekey",
         "encryptionkey",
         "sharedkey",

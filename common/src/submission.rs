@@ -3,6 +3,7 @@
 use crate::settings::{self, InvalidSetting, Property, Reader, Setting, check};
 use crate::{
     ApplicationKind, ApplicationSpec, DeployMode, ExecutorCount, InvalidSpec, OutputFormat, Resources,
+    store_sources,
 };
 use std::collections::BTreeMap;
 
@@ -145,11 +146,23 @@ fn sorted(layers: &[Vec<Property>], speaks_spark: bool) -> (Layers, BTreeMap<Str
                 }
                 _ if key.starts_with("spark.") && !is_understood => ignored.push(key.to_owned()),
                 _ => {
+                    if let Some(overruled) = store_sources::overruled_by(key) {
+                        travelling.remove(&overruled);
+                    }
                     travelling.insert(key.to_owned(), property.clone());
                 }
             }
         }
         sorted.layers.insert(0, deciding);
+    }
+
+    let conf = travelling.iter().map(|(key, property)| (key.clone(), property.value.clone())).collect();
+    for (key, value) in store_sources::from_catalogs(&conf) {
+        travelling.entry(key.clone()).or_insert(Property {
+            key,
+            value,
+            origin: "a catalog's settings".to_owned(),
+        });
     }
     (sorted, travelling, ignored)
 }

@@ -1,25 +1,25 @@
 //! The variables that payloads get from the worker, and the cloud identity among them.
 
+use firesteel_common::machine_identity::{self, VARIABLES as IDENTITY};
 use firesteel_common::names_a_secret;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 type Variables = BTreeMap<String, String>;
 
-const ALWAYS_PASSED: [&str; 5] = ["PATH", "LANG", "TZ", "SSL_CERT_FILE", "SSL_CERT_DIR"];
-const DEFAULT_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
-
-/// What EKS and AKS set in a pod. In lower case they are options of object stores.
-const IDENTITY: [&str; 8] = [
-    "AWS_ROLE_ARN",
-    "AWS_WEB_IDENTITY_TOKEN_FILE",
-    "AWS_CONTAINER_CREDENTIALS_FULL_URI",
-    "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
-    "AZURE_CLIENT_ID",
-    "AZURE_TENANT_ID",
-    "AZURE_AUTHORITY_HOST",
-    "AZURE_FEDERATED_TOKEN_FILE",
+const ALWAYS_PASSED: [&str; 9] = [
+    "PATH",
+    "LANG",
+    "TZ",
+    "SSL_CERT_FILE",
+    "SSL_CERT_DIR",
+    // Where the machine's own login is asked for, and whether at all.
+    "AWS_EC2_METADATA_DISABLED",
+    "AWS_EC2_METADATA_SERVICE_ENDPOINT",
+    "GCE_METADATA_HOST",
+    "GCE_METADATA_IP",
 ];
+const DEFAULT_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
 const SECRET_ENDINGS: [&str; 4] = ["_KEY", "_PWD", "_PASS", "CONNECTION_STRING"];
 
@@ -53,20 +53,19 @@ pub fn inherited(all: impl Iterator<Item = (String, String)>, named: &[String]) 
     kept
 }
 
-/// The engine reads no variables. An application with a login of its own for a cloud keeps that.
+/// As settings, which a program of an older release follows, too.
 pub fn add_identity(environment: &Variables, conf: &mut BTreeMap<String, String>) {
-    let has_azure_login = conf.keys().any(|key| key.contains("azure") && key.contains("client"));
-    for (name, value) in environment.iter().filter(|(name, _)| IDENTITY.contains(&name.as_str())) {
-        if !(has_azure_login && name.starts_with("AZURE")) {
-            conf.entry(format!("firesteel.store.{}", name.to_lowercase())).or_insert_with(|| value.clone());
-        }
-    }
+    machine_identity::add_to_conf(|name| environment.get(name).cloned(), conf);
 }
 
 /// Kubernetes renews a token by turning a link, so the link's whole directory has to be readable.
 pub fn token_paths(environment: &Variables) -> impl Iterator<Item = PathBuf> {
-    let files =
-        IDENTITY.iter().filter(|name| name.ends_with("_FILE")).filter_map(|name| environment.get(*name));
+    let names_file = |name: &&str| name.ends_with("_FILE") || name.starts_with("GOOGLE");
+    let files = IDENTITY
+        .into_iter()
+        .filter(names_file)
+        .chain(["AWS_CA_BUNDLE"])
+        .filter_map(|name| environment.get(name));
     files.map(Path::new).map(|file| file.parent().filter(|_| file.is_symlink()).unwrap_or(file).to_owned())
 }
 
@@ -99,7 +98,11 @@ mod tests {
         for name in ["AZURE_STORAGE_KEY", "MYSQL_PWD", "db_pass", "HF_TOKEN", "A=b"] {
             assert!(parse_name(name).is_err(), "{name}");
         }
-        for name in ["TOKENIZERS_PARALLELISM", "AWS_WEB_IDENTITY_TOKEN_FILE"] {
+        for name in [
+            "TOKENIZERS_PARALLELISM",
+            "AWS_WEB_IDENTITY_TOKEN_FILE",
+            "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+        ] {
             assert_eq!(parse_name(name).as_deref(), Ok(name));
         }
     }
