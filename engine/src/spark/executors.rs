@@ -3,6 +3,7 @@
 use super::environment::Surroundings;
 use super::job_claims::JobClaims;
 use super::private_files;
+use super::store_settings::{StoreSettings, Submitted};
 use crate::client;
 use crate::driver::Attached;
 use crate::registry::registry;
@@ -45,10 +46,9 @@ const POOL_PROPERTY: &str = "spark.scheduler.pool";
 pub struct Executors {
     launch: ProgramLaunch,
     attached: Attached,
-    /// What the first session began with.
-    initial: Settings,
-    /// Begins with the first client's session, whose settings shape the application.
-    first: OnceCell<client::Session>,
+    submitted: Arc<Submitted>,
+    /// Begins with the first client's session, whose settings shape the application. With what the script had said by then.
+    first: OnceCell<(client::Session, Settings)>,
     surroundings: Arc<Surroundings>,
     python: Option<Arc<PythonLaunch>>,
 }
@@ -56,7 +56,8 @@ pub struct Executors {
 impl Executors {
     pub fn new(launch: ProgramLaunch, attached: Attached, initial: Settings) -> Self {
         let surroundings = Arc::new(Surroundings::new(&launch, None));
-        Self { launch, attached, initial, first: OnceCell::new(), surroundings, python: None }
+        let submitted = Arc::new(Submitted { initial, conf: launch.conf.clone() });
+        Self { launch, attached, submitted, first: OnceCell::new(), surroundings, python: None }
     }
 
     /// Functions find the files that were sent along with the script.
@@ -68,30 +69,14 @@ impl Executors {
 
     /// `None` until a statement has needed the engine.
     pub fn state(&self) -> Option<datafusion::execution::SessionState> {
-        Some(self.first.get()?.context().state())
+        Some(self.first.get()?.0.context().state())
     }
 
     /// Removes what cancelled writes have left.
     pub async fn clear_up(&self) {
-        if let Some(session) = self.first.get() {
+        if let Some((session, _)) = self.first.get() {
             session.clear_up().await;
         }
-    }
-
-    /// What the script has set itself, under our names, too.
-    fn said(&self, settings: &Settings) -> Settings {
-        let own = settings.iter().filter(|(key, value)| self.initial.get(*key) != Some(value));
-        let mut said: Settings = own
-            .flat_map(|(key, value)| {
-                pyspark::translated(key, value).into_iter().chain([(key.clone(), value.clone())])
-            })
-            .collect();
-
-        // Under Hadoop's name it also wins over the other spellings, in which AWS_ENDPOINT_URL has come.
-        if let Some(endpoint) = said.get("firesteel.store.aws_endpoint").cloned() {
-            said.entry("firesteel.store.hadoop.fs.s3a.endpoint".to_owned()).or_insert(endpoint);
-        }
-        said
     }
 
     async fn begin(&self, said: &Settings) -> Result<client::Session> {
@@ -147,21 +132,6 @@ impl Executors {
     }
 }
 
-/// All sessions reach stores as the first one does.
-fn check_same_stores(first: &client::Session, said: &Settings) -> Result<()> {
-    let known = crate::session::settings_of(&first.context().state());
-    for (key, value) in said {
-        if let Some(option) = key.strip_prefix(settings::STORE)
-            && !known.store_options.contains(&(option.to_ascii_lowercase(), value.clone()))
-        {
-            return Err(configuration(format!(
-                "the store option {option} differs from that of the application's first session; set it there, or when submitting"
-            )));
-        }
-    }
-    Ok(())
-}
-
 /// Also what is misspelt, for the engine to refuse.
 fn is_of_engine(key: &str) -> bool {
     let is_ours = key.starts_with("firesteel.") || key.starts_with(settings::DATAFUSION);
@@ -171,9 +141,11 @@ fn is_of_engine(key: &str) -> bool {
 impl Engine for Executors {
     fn session<'a>(&'a self, settings: &'a Settings) -> BoxFuture<'a, Result<Arc<dyn EngineSession>>> {
         Box::pin(async move {
-            let mut said = self.said(settings);
-            let first = self.first.get_or_try_init(|| self.begin(&said)).await?;
-            check_same_stores(first, &said)?;
+            let mut said = self.submitted.said(settings);
+            let begin = async || Ok::<_, DataFusionError>((self.begin(&said).await?, said.clone()));
+            let (first, said_first) = self.first.get_or_try_init(begin).await?;
+            let stores = Arc::new(StoreSettings::new(Arc::clone(&self.submitted), said_first));
+            stores.follow(settings);
             said.retain(|key, _| is_of_engine(key) && !settings::is_of_application(key));
             let spread = first.new_session(&said).map_err(configuration)?;
             plan_for_spark(spread.context().state_ref().write().config_mut());
@@ -190,13 +162,14 @@ impl Engine for Executors {
                 looping: Arc::default(),
                 pool: None,
                 excluded_rules: None,
+                stores,
             }) as _)
         })
     }
 
     fn in_driver(&self, settings: &Settings) -> Result<InDriver> {
         let mut conf = self.launch.conf.clone();
-        conf.extend(self.said(settings).into_iter().filter(|(key, _)| is_of_engine(key)));
+        conf.extend(self.submitted.said(settings).into_iter().filter(|(key, _)| is_of_engine(key)));
         let settings = crate::settings::Settings::parse(&conf).map_err(configuration)?;
         let builder = SessionStateBuilder::new()
             .with_default_features()
@@ -238,6 +211,7 @@ struct OnExecutors {
     pool: Option<String>,
     /// As the client has set them by now.
     excluded_rules: Option<String>,
+    stores: Arc<StoreSettings>,
 }
 
 /// Whether an operation's queries are one job.
@@ -290,6 +264,7 @@ impl EngineSession for OnExecutors {
     }
 
     fn with_settings(self: Arc<Self>, settings: &Settings) -> Arc<dyn EngineSession> {
+        self.stores.follow(settings);
         match settings.get(EXCLUDED_RULES) {
             Some(rules) => Arc::new(Self { excluded_rules: Some(rules.clone()), ..Self::clone(&self) }),
             None => self,

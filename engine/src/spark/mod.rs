@@ -13,6 +13,7 @@ pub mod python;
 mod server;
 mod session;
 pub mod sql;
+mod store_settings;
 mod stream_function;
 mod streams;
 mod worker_files;

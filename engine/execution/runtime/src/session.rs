@@ -32,7 +32,7 @@ pub fn runtime(settings: &Settings, memory_bytes: Option<u64>, scratch: &Path) -
         Some(bytes) => Arc::new(ThresholdPool::new(bytes as usize)),
         None => Arc::new(UnboundedMemoryPool::default()),
     };
-    let stores = Arc::new(Stores::new(settings.store_options.clone(), scratch.to_owned()));
+    let stores = Arc::new(Stores::new(settings.store_options_here(), scratch.to_owned()));
     firesteel_sources::aws::register(Arc::downgrade(&stores) as _);
 
     if let Some(bytes) = memory_bytes {
@@ -116,6 +116,7 @@ pub fn settings_of(state: &SessionState) -> Arc<Settings> {
 /// from defaults.
 pub mod option_header {
     use crate::settings::{EXCLUDED_RULES, StatementSettings};
+    use crate::store::changes;
     use base64::prelude::{BASE64_STANDARD, Engine};
     use datafusion::config::ConfigOptions;
     use datafusion::error::{DataFusionError, Result};
@@ -174,11 +175,18 @@ pub mod option_header {
             value.set_sensitive(true);
             headers.insert(GRANTS, value);
         }
+        if let Some(Ok(mut value)) = changes::for_executors().map(HeaderValue::try_from) {
+            value.set_sensitive(true);
+            headers.insert(changes::HEADER, value);
+        }
         Ok(headers)
     }
 
     /// Applies what [`encode`] wrote; options unknown to this version are an error, for silence could change results.
     pub fn apply(headers: &HeaderMap, options: &mut ConfigOptions) -> Result<()> {
+        if let Some(stores) = headers.get(changes::HEADER) {
+            changes::receive(stores.as_bytes())?;
+        }
         if let Some(grants) = headers.get(GRANTS) {
             let grants = BASE64_STANDARD
                 .decode(grants)

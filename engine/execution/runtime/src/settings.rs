@@ -4,9 +4,9 @@
 use datafusion::config::{ConfigEntry, ConfigExtension, ConfigOptions, ExtensionOptions};
 use datafusion::error::DataFusionError;
 use firesteel_common::allocation::Allocation;
-use firesteel_common::hadoop;
 use firesteel_common::settings::{self as table, About, DATAFUSION, Property, STORE, SchedulerMode};
 use firesteel_common::{MemorySize, redacted_value};
+use firesteel_common::{hadoop, machine_identity};
 use firesteel_engine_core::JobOrder;
 use firesteel_sources::warehouse::WarehouseSettings;
 use object_store::ClientConfigKey;
@@ -123,7 +123,7 @@ impl Settings {
         let mut datafusion = Vec::new();
         for (key, value) in conf {
             if let Some(option) = key.strip_prefix(STORE) {
-                let option = option.to_ascii_lowercase();
+                let option = store_option_name(option);
                 if !is_store_option(&option) {
                     let hint = "options of stores are called aws_access_key_id, aws_endpoint, google_service_account, \
                                 azure_storage_account_name, allow_http and so on, as in the crate object_store";
@@ -173,6 +173,30 @@ impl Settings {
             datafusion,
         })
     }
+
+    /// With the identity that this process's variables name. Those of AWS are left to its library.
+    pub fn store_options_here(&self) -> Vec<(String, String)> {
+        let mut conf = BTreeMap::from_iter(
+            self.store_options.iter().map(|(name, value)| (format!("{STORE}{name}"), value.clone())),
+        );
+        let given = conf.clone();
+        let variable = |name: &str| std::env::var(name).ok().filter(|_| !name.starts_with("AWS_"));
+        machine_identity::add_to_conf(variable, &mut conf);
+
+        let added = conf.into_iter().filter(|(key, _)| !given.contains_key(key));
+        added
+            .map(|(key, value)| (key[STORE.len()..].to_owned(), value))
+            .chain(self.store_options.clone())
+            .collect()
+    }
+}
+
+/// Letter case counts only in the paths of a mount table.
+pub fn store_option_name(option: &str) -> String {
+    let is_mount =
+        option.strip_prefix(hadoop::STORE_OPTION).is_some_and(|name| name.starts_with(hadoop::MOUNT_TABLE));
+    let (name, path) = option.split_at(option.find('/').filter(|_| is_mount).unwrap_or(option.len()));
+    name.to_ascii_lowercase() + path
 }
 
 /// Every `datafusion.*` option must exist and take its value, and none may break distributed planning.

@@ -2,7 +2,7 @@
 
 use crate::extensions::Extensions;
 use firesteel_common::hadoop;
-use firesteel_common::settings::{CONNECTION, EXCLUDED_RULES, Property, WRITE_ID};
+use firesteel_common::settings::{CONNECTION, EXCLUDED_RULES, Property, STORE, WRITE_ID};
 use firesteel_sources::warehouse::{WAREHOUSE_DIR, WarehouseSettings};
 use firesteel_spark_settings::{Setting, release_defaults, warning};
 use firesteel_spark_tree::{Condition, SPARK_VERSION};
@@ -173,11 +173,11 @@ impl Settings {
             return Err(Condition::new("CANNOT_MODIFY_STATIC_CONFIG", "46110", message)
                 .with("key", format!("\"{key}\"")));
         }
-        let is_of_session =
-            [WRITE_ID.about.name, EXCLUDED_RULES.about.name].contains(&key) || key.starts_with(CONNECTION);
         let name = hadoop::bare_name(key);
+        let is_of_session = [WRITE_ID.about.name, EXCLUDED_RULES.about.name].contains(&key)
+            || [CONNECTION, STORE].iter().any(|prefix| key.starts_with(prefix))
+            || hadoop::is_for_stores(name);
         let is_of_application = OF_APPLICATION.iter().any(|prefix| key.starts_with(prefix))
-            || hadoop::is_for_stores(name)
             || key.starts_with("spark.hadoop.fs.") && (hadoop::has_effect(name) || hadoop::is_for_hdfs(name));
         let is_fixed = self.begun || key == SPARK_VERSION && self.set.contains_key(key);
         if is_fixed && !is_of_session && is_of_application {
@@ -199,6 +199,11 @@ fn check(key: &str, value: &str) -> Result<(), Condition> {
     }
     if key == EXCLUDED_RULES.about.name
         && let Err(refusal) = EXCLUDED_RULES.value(&Property::of(key, value))
+    {
+        return Err(Condition::new("INVALID_CONF_VALUE.REQUIREMENT", "22022", refusal.to_string()));
+    }
+    if key.starts_with(STORE)
+        && let Err(refusal) = firesteel_common::settings::check(&Property::of(key, value), false)
     {
         return Err(Condition::new("INVALID_CONF_VALUE.REQUIREMENT", "22022", refusal.to_string()));
     }

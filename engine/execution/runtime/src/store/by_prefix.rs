@@ -1,6 +1,6 @@
 //! One bucket with several logins: each request goes to the store that has the keys for its path.
 
-use super::StoreFactory;
+use super::{StoreFactory, vended_keys};
 use crate::panics::lock;
 use async_trait::async_trait;
 use firesteel_sources::vended;
@@ -12,6 +12,7 @@ use object_store::{
 };
 use std::collections::HashMap;
 use std::fmt;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex};
 use url::Url;
 
@@ -24,7 +25,15 @@ pub struct ByPrefix {
     /// With the application's own keys.
     own: Arc<dyn ObjectStore>,
     factory: Arc<StoreFactory>,
-    granted: Arc<Mutex<HashMap<String, Arc<dyn ObjectStore>>>>,
+    granted: Arc<Mutex<HashMap<Granted, Arc<dyn ObjectStore>>>>,
+}
+
+/// What tells the stores of grants apart. Their keys may change.
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Granted {
+    prefix: String,
+    has_keys: bool,
+    options_digest: u64,
 }
 
 impl ByPrefix {
@@ -38,13 +47,16 @@ impl ByPrefix {
         };
 
         let mut granted = lock(&self.granted);
-        if let Some(store) = granted.get(&grant.prefix) {
+        let options = vended_keys::options(&grant, self.root.host_str().unwrap_or_default());
+        let options_digest = BuildHasherDefault::<DefaultHasher>::default().hash_one(options);
+        let key = Granted { prefix: grant.prefix.clone(), has_keys: grant.has_keys(), options_digest };
+        if let Some(store) = granted.get(&key) {
             return Ok(Arc::clone(store));
         }
 
-        let store = self.factory.make(&self.root, Some(Arc::clone(&grant)));
+        let store = self.factory.make(&self.root, Some(grant));
         let store = store.map_err(|error| Error::Generic { store: "catalog", source: Box::new(error) })?;
-        granted.insert(grant.prefix.clone(), Arc::clone(&store));
+        granted.insert(key, Arc::clone(&store));
         Ok(store)
     }
 

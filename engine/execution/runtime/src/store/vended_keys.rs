@@ -2,6 +2,7 @@
 
 use super::StoreFactory;
 use async_trait::async_trait;
+use firesteel_common::hadoop::STORE_OPTION;
 use firesteel_sources::catalog::Properties;
 use firesteel_sources::vended::{self, Grant};
 use object_store::aws::AwsCredential;
@@ -23,30 +24,17 @@ pub struct VendedKeys {
 }
 
 impl VendedKeys {
-    /// What the catalog says of the store beside the keys.
-    pub fn options(&self) -> Vec<(String, String)> {
-        let said = |name: &str| self.grant.keys.get(name).map(String::as_str);
-        let endpoint = said("s3.endpoint").map(|endpoint| endpoint.trim_end_matches('/'));
-        let options = [
-            ("aws_endpoint_url_s3", endpoint),
-            ("allow_http", endpoint.filter(|endpoint| endpoint.starts_with("http://")).and(Some("true"))),
-            ("aws_region", said("client.region").or(said("s3.region"))),
-            ("skip_signature", Some("false")),
-        ];
-        options.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?.to_owned()))).collect()
-    }
-
-    pub fn for_s3(self) -> Arc<Provider<AwsCredential>> {
+    pub fn for_s3(&self) -> Option<Arc<Provider<AwsCredential>>> {
         self.provider(|keys, _| {
             Some(AwsCredential {
-                key_id: keys.get("s3.access-key-id")?.clone(),
-                secret_key: keys.get("s3.secret-access-key")?.clone(),
+                key_id: keys.get("s3.access-key-id").or(keys.get("s3.access-key"))?.clone(),
+                secret_key: keys.get("s3.secret-access-key").or(keys.get("s3.secret-key"))?.clone(),
                 token: keys.get("s3.session-token").filter(|token| !token.is_empty()).cloned(),
             })
         })
     }
 
-    pub fn for_azure(self) -> Arc<Provider<AzureCredential>> {
+    pub fn for_azure(&self) -> Option<Arc<Provider<AzureCredential>>> {
         self.provider(|keys, prefix| {
             let is_its = |name: &str| {
                 name.strip_prefix("adls.sas-token.").is_some_and(|host| prefix.contains(&format!("@{host}")))
@@ -60,14 +48,58 @@ impl VendedKeys {
         })
     }
 
-    pub fn for_google(self) -> Arc<Provider<GcpCredential>> {
+    pub fn for_google(&self) -> Option<Arc<Provider<GcpCredential>>> {
         self.provider(|keys, _| Some(GcpCredential { bearer: keys.get("gcs.oauth2.token")?.clone() }))
     }
 
-    fn provider<C>(self, credential: fn(&Properties, &str) -> Option<C>) -> Arc<Provider<C>> {
-        let state = Mutex::new(State { grant: self.grant, failed_at: None });
-        Arc::new(Provider { factory: self.factory, credential, state })
+    /// `None` if the catalog only says how to reach the store, and the application's own login counts.
+    fn provider<C>(&self, credential: fn(&Properties, &str) -> Option<C>) -> Option<Arc<Provider<C>>> {
+        let state = Mutex::new(State { grant: Arc::clone(&self.grant), failed_at: None });
+        self.grant
+            .has_keys()
+            .then(|| Arc::new(Provider { factory: Arc::clone(&self.factory), credential, state }))
     }
+}
+
+/// What a catalog says of a bucket beside the keys, as options of stores. These win over the application's own.
+pub fn options(grant: &Grant, bucket: &str) -> Vec<(String, String)> {
+    let said = |name: &str| grant.keys.get(name).map(String::as_str);
+    let algorithm = said("s3.sse.type").map(str::to_lowercase).filter(|kind| kind != "none").map(|kind| {
+        match kind.as_str() {
+            "s3" => "AES256",
+            "kms" => "SSE-KMS",
+            "dsse-kms" => "DSSE-KMS",
+            "custom" => "SSE-C",
+            _ => "unknown",
+        }
+    });
+    let role = grant.assumed_role();
+    let of_s3 = [
+        ("endpoint", said("s3.endpoint").map(|endpoint| endpoint.trim_end_matches('/'))),
+        ("endpoint.region", said("client.region").or(said("s3.region"))),
+        ("encryption.algorithm", algorithm),
+        ("encryption.key", algorithm.map(|_| said("s3.sse.key").unwrap_or_default())),
+        ("acl.default", said("s3.acl")),
+        ("create.storage.class", said("s3.write.storage-class")),
+        (
+            "aws.credentials.provider",
+            role.as_ref().map(|_| "org.apache.hadoop.fs.s3a.auth.AssumedRoleCredentialProvider"),
+        ),
+        ("assumed.role.arn", role.as_ref().map(|role| role.arn.as_str())),
+        ("assumed.role.external.id", role.as_ref().and_then(|role| role.external_id.as_deref())),
+        ("assumed.role.session.name", role.as_ref().and_then(|role| role.session_name.as_deref())),
+        ("assumed.role.session.duration", role.as_ref().and_then(|role| role.duration.as_deref())),
+        ("assumed.role.sts.endpoint.region", role.as_ref().and_then(|role| role.sts_region.as_deref())),
+    ];
+    let of_s3 = of_s3.map(|(name, value)| (format!("{STORE_OPTION}fs.s3a.bucket.{bucket}.{name}"), value));
+
+    let of_google = said("gcs.encryption-key").or(said("gcs.decryption-key")).or(said("gcs.kms-key-name"));
+    let others = [
+        // The table of Hadoop's settings refuses it.
+        (format!("{STORE_OPTION}fs.gs.encryption.key"), of_google),
+        ("skip_signature".to_owned(), grant.has_keys().then_some("false")),
+    ];
+    of_s3.into_iter().chain(others).filter_map(|(name, value)| Some((name, value?.to_owned()))).collect()
 }
 
 #[derive(Debug)]
@@ -92,9 +124,8 @@ fn failed(grant: &Grant, why: &str) -> Error {
 impl<C> Provider<C> {
     async fn current(&self) -> Result<Arc<Grant>> {
         let mut state = self.state.lock().await;
-        if let Some(newest) = vended::grants()
-            .into_iter()
-            .find(|grant| grant.prefix == state.grant.prefix && !grant.keys.is_empty())
+        if let Some(newest) =
+            vended::grants().into_iter().find(|grant| grant.prefix == state.grant.prefix && grant.has_keys())
         {
             state.grant = newest;
         }

@@ -5,6 +5,7 @@ use crate::driver::jobs::query::Fragment;
 use firesteel_engine_core::Failure;
 use firesteel_proto::v1;
 use firesteel_proto::v1::tasks_client::TasksClient;
+use firesteel_runtime::store::changes;
 use firesteel_runtime::transport::ApplicationChannels;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,6 +37,8 @@ pub async fn run(channels: ApplicationChannels, address: String, order: Order) -
     }
     request.headers = BTreeMap::clone(&fragment.headers);
     drop(fragment);
+    // A query may last longer than the keys that it has begun with.
+    request.headers.extend(changes::for_executors().map(|stores| (changes::HEADER.to_owned(), stores)));
     let channel = match channels.channel(&address).await {
         Ok(channel) => channel,
         Err(error) => return Outcome::Unknown(firesteel_runtime::error_text::friendly(&error)),
