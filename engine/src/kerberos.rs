@@ -1,4 +1,5 @@
-//! Kerberos for HDFS and metastores. The ticket stays where `submit` runs: drivers and executors get delegation tokens.
+//! Kerberos for HDFS and metastores. The ticket stays where `submit` runs: drivers and executors get delegation tokens, or a keytab with
+//! which each logs in by itself.
 
 use crate::settings::Settings;
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -66,11 +67,21 @@ fn file_systems(conf: &Conf) -> BTreeSet<Url> {
     urls.filter(|url| url.scheme() == "hdfs" && url.has_host()).filter_map(|url| url.join("/").ok()).collect()
 }
 
-/// Shows the application's tokens to `hdfs-native`, which reads them only from the file that a variable names.
+/// Shows the application's keytab to MIT's library, and its tokens to `hdfs-native`. Both read only files that variables name.
 ///
 /// # Safety
 /// No other thread may use the environment meanwhile.
-pub unsafe fn use_tokens(conf: &Conf, scratch_dir: &Path) -> Result<(), Box<dyn Error>> {
+pub unsafe fn use_login(conf: &Conf, scratch_dir: &Path) -> Result<(), Box<dyn Error>> {
+    if let Some(keytab) = conf.get(hadoop::keytab::KEYTAB) {
+        let path = firesteel_os::secret_file(&BASE64_STANDARD.decode(keytab)?, scratch_dir)?;
+        // The library takes a ticket when it needs one, and a new one before that ends.
+        // SAFETY: by the caller.
+        unsafe {
+            std::env::set_var("KRB5_CLIENT_KTNAME", format!("FILE:{}", path.display()));
+            std::env::set_var("KRB5CCNAME", "MEMORY:firesteel");
+        }
+    }
+
     let Some(tokens) = conf.get(DELEGATION_TOKENS) else { return Ok(()) };
     let path = firesteel_os::secret_file(&BASE64_STANDARD.decode(tokens)?, scratch_dir)?;
 

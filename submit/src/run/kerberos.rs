@@ -1,41 +1,51 @@
-//! Has the engine log in with the user's Kerberos ticket, before an application is submitted.
+//! Has the engine log in with the user's Kerberos ticket or a keytab, before an application is submitted.
 
-use crate::exit::warn;
-use firesteel_common::hadoop;
+use super::engine_call::ask;
+use crate::exit::{Failure, warn};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use firesteel_common::hadoop::{self, keytab};
 use std::collections::BTreeMap;
-use std::error::Error;
-use std::process::{Command, Stdio};
 
 type Conf = BTreeMap<String, String>;
 
-/// Adds the principal's name, and with `fetches_tokens` its delegation tokens. A script that uses no such server runs without them.
-pub fn log_in(conf: &mut Conf, fetches_tokens: bool) {
+/// Adds the principal's name, and for a cluster its delegation tokens. A script that uses no such server runs without them.
+pub fn log_in(conf: &mut Conf, is_for_cluster: bool) -> Result<(), Failure> {
     if !hadoop::hdfs_needs_kerberos(conf) && !hadoop::metastore_needs_kerberos(conf) {
-        return;
+        return Ok(());
     }
 
-    let complaint = ask_engine(conf, fetches_tokens).unwrap_or_else(|error| error.to_string());
-    for line in complaint.lines().filter(|line| !line.starts_with("hint:")) {
-        warn(
-            line.trim_start_matches("error: "),
-            "run kinit; without a login, HDFS and the metastore refuse this application",
-        );
+    let has_keytab = add_keytab(conf)?;
+    let arguments = ["kerberos-login", "--tokens"];
+    let complaints = match ask::<Conf>(&arguments[..1 + usize::from(is_for_cluster && !has_keytab)], conf) {
+        Ok(answer) => {
+            conf.extend(answer.value.unwrap_or_default());
+            answer.complaints
+        }
+        Err(error) => format!("there is no login with Kerberos: {error}"),
+    };
+    let hint = match has_keytab {
+        true => "kinit -kt KEYTAB PRINCIPAL shows whether the KDC takes the keytab",
+        false => "run kinit; without a login, HDFS and the metastore refuse this application",
+    };
+    for line in complaints.lines().filter(|line| !line.starts_with("hint:")) {
+        warn(line.trim_start_matches("error: "), hint);
     }
+    Ok(())
 }
 
-/// Returns what the engine has complained of.
-fn ask_engine(conf: &mut Conf, fetches_tokens: bool) -> Result<String, Box<dyn Error>> {
-    let engine = super::driver::engine().map_err(|_| "Kerberos needs firesteel-engine beside submit")?;
-    let mut command = Command::new(engine);
-    command.arg("kerberos-login").args(fetches_tokens.then_some("--tokens"));
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-    if let Some(input) = child.stdin.take() {
-        serde_json::to_writer(input, conf)?;
-    }
+/// Returns whether the settings name one.
+fn add_keytab(conf: &mut Conf) -> Result<bool, Failure> {
+    let setting =
+        |name: &str| ["kerberos", "yarn"].iter().find_map(|part| conf.get(&format!("spark.{part}.{name}")));
+    let Some(path) = setting("keytab") else { return Ok(false) };
+    let principal = setting("principal")
+        .ok_or_else(|| Failure::usage("a keytab needs its principal").hint("give --principal NAME@REALM"))?;
 
-    let output = child.wait_with_output()?;
-    if output.status.success() {
-        conf.extend(serde_json::from_slice::<Conf>(&output.stdout)?);
-    }
-    Ok(String::from_utf8_lossy(&output.stderr).into_owned())
+    let unusable = |why: String| Failure::usage(format!("the keytab {path} cannot be used: {why}"));
+    let content = std::fs::read(path.strip_prefix("file://").unwrap_or(path))
+        .map_err(|error| unusable(error.to_string()))?;
+    let own =
+        keytab::of_principal(&content, principal.trim()).map_err(|error| unusable(error.to_string()))?;
+    conf.insert(keytab::KEYTAB.to_owned(), BASE64_STANDARD.encode(own));
+    Ok(true)
 }

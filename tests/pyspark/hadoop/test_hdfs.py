@@ -75,3 +75,15 @@ def test_a_warehouse_keeps_concurrent_changes(session, path):
 def test_a_namenode_that_is_away_is_named(session):
     with reserved_port() as port, pytest.raises(PySparkException, match=f"hdfs://127.0.0.1:{port}"):
         session({}).read.parquet(f"hdfs://127.0.0.1:{port}/t")
+
+
+def test_viewfs_follows_its_mount_table(session, path):
+    spark = session({"spark.hadoop.fs.viewfs.mounttable.Lake.link./raw/Sales": path})
+    for mode, count in [("error", 2), ("append", 4), ("overwrite", 2)]:
+        spark.range(2).write.parquet("viewfs://Lake/raw/Sales/t", mode)
+        assert spark.read.parquet(f"{path}/t").count() == count
+        assert spark.read.parquet("viewfs://Lake/raw/Sales/t").count() == count
+
+    for address, why in [("viewfs://Lake/raw", "mount point"), ("viewfs://Lake/other/t", "mounts it")]:
+        with pytest.raises(Exception, match=why):
+            spark.read.parquet(address)

@@ -48,3 +48,19 @@ def test_without_a_ticket_the_error_says_how_to_get_one(cluster, action, tmp_pat
     job = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, timeout=30, check=False)
     assert job.returncode != 0
     assert "kinit" in job.stderr, job.stderr
+
+
+def test_a_keytab_needs_no_ticket(cluster, t, tmp_path):
+    env = clean_environment({**cluster.login(), "KRB5CCNAME": f"FILE:{tmp_path}/missing"})
+    script = tmp_path / "job.py"
+    script.write_text(f"""
+from pyspark.sql import SparkSession
+spark = SparkSession.builder.enableHiveSupport().getOrCreate()
+spark.range(3).write.saveAsTable("{t}")
+print(spark.table("{t}").count())
+""")
+
+    command = [*spark_submit(tmp_path), f"--principal={USER}", f"--keytab={cluster.kdc.keytab(USER)}", script]
+    job = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, timeout=60, check=False)
+    assert job.stdout == "3\n", job.stderr
+    assert {line.split()[2] for line in cluster.dfs("-ls", "-R", "/warehouse").splitlines() if t in line} == {USER}

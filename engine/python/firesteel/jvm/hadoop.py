@@ -225,6 +225,7 @@ def _java_errors() -> Iterator[None]:
 FILE_SYSTEMS = {
     "file": f"{PACKAGE}.LocalFileSystem",
     "hdfs": "org.apache.hadoop.hdfs.DistributedFileSystem",
+    "viewfs": f"{PACKAGE}.viewfs.ViewFileSystem",
     "s3a": f"{PACKAGE}.s3a.S3AFileSystem",
 }
 
@@ -274,7 +275,7 @@ class FileSystem(JavaObject):
             raise java_error(ILLEGAL_ARGUMENT, message)
         if path.isAbsolute():
             return path._path
-        if self.getScheme() == "hdfs":
+        if self.getScheme() in ("hdfs", "viewfs"):
             return f"/user/{self._conf.get('user.name')}/{path._path}"
         if not self._is_local:
             raise java_error(ILLEGAL_ARGUMENT, f"{path} is relative, and {self._root} has no working directory")
@@ -379,7 +380,7 @@ class FileSystem(JavaObject):
     @_java_errors()
     def rename(self, source: Path, target: Path) -> bool:
         """A file as the target stays. A directory takes the place of an empty one; all else moves into a directory."""
-        if self.getScheme() == "hdfs":
+        if self.getScheme() in ("hdfs", "viewfs"):
             return self._rename_on_hdfs(source, target)
 
         entry = self._require(source)

@@ -93,7 +93,7 @@ class ObjectStore:
         return sorted(Entry(**found) for found in self.send("list", path))
 
     def make_directory(self, path: str) -> None:
-        if self._root.startswith("hdfs:"):
+        if self._root.startswith(("hdfs:", "viewfs:")):
             # A file makes its directories, and they stay.
             self.send("write", f"{path}/.firesteel-mkdirs", content="")
             self.send("delete", f"{path}/.firesteel-mkdirs")

@@ -2,13 +2,14 @@
 //!
 //! `hdfs-native-object-store` has no release for our versions of both libraries, and leaves empty directories.
 
+mod mounts;
 mod namenode;
 mod upload;
 mod writer;
 
 use async_trait::async_trait;
 use firesteel_common::hadoop::StoreAddress;
-use firesteel_sources::files::hdfs::{IsDirectory, NAME};
+use firesteel_sources::files::directories::{HDFS as NAME, IsDirectory};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use hadoop_native::security::user::Token;
 use hdfs_native::client::FileStatus;
@@ -39,8 +40,8 @@ pub async fn delegation_tokens(
 ) -> Result<Vec<Token>> {
     let address = StoreAddress { scope: "hdfs", user: "", host: root.host_str().unwrap_or_default() };
     let settings =
-        address.options(options).map_err(|why| Error::Generic { store: NAME, source: why.into() })?;
-    NameNode::new(root, &settings).delegation_tokens(renewer).await
+        address.settings(options).map_err(|why| Error::Generic { store: NAME, source: why.into() })?;
+    NameNode::new(root, &settings.options).delegation_tokens(renewer).await
 }
 
 #[derive(Debug)]

@@ -1,9 +1,10 @@
 //! The calls of a NameNode or a name service, with `object_store`'s paths and errors.
 
+use super::mounts::MountTable;
 use super::{TEMPORARY, object};
 use firesteel_common::hadoop::USER;
 use firesteel_sources::directory::CONTROL_DIRECTORY;
-use firesteel_sources::files::hdfs::NAME;
+use firesteel_sources::files::directories::HDFS as NAME;
 use firesteel_sources::files::listing::is_hidden;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
@@ -27,6 +28,7 @@ const RENAME_RETRIES: usize = 5;
 pub struct NameNode {
     url: String,
     settings: BTreeMap<String, String>,
+    mounts: Option<MountTable>,
     /// Made at the first call, on whose runtime it then runs.
     client: OnceCell<Client>,
     listings: Semaphore,
@@ -50,8 +52,11 @@ impl NameNode {
             }
         }
 
-        let authority = if let Some(nodes) = settings.get_mut(&format!("dfs.ha.namenodes.{host}")) {
+        for (_, nodes) in settings.iter_mut().filter(|(key, _)| key.starts_with("dfs.ha.namenodes.")) {
             *nodes = nodes.to_lowercase().replace(char::is_whitespace, "");
+        }
+        let mounts = (root.scheme() == "viewfs").then(|| MountTable::take(&host, &mut settings));
+        let authority = if mounts.is_some() || settings.contains_key(&format!("dfs.ha.namenodes.{host}")) {
             host
         } else {
             // There is no other node to wait for.
@@ -59,15 +64,26 @@ impl NameNode {
             format!("{host}:{}", root.port().unwrap_or(DEFAULT_PORT))
         };
         Self {
-            url: format!("hdfs://{authority}"),
+            url: format!("{}://{authority}", root.scheme()),
             settings,
+            mounts,
             client: OnceCell::new(),
             listings: Semaphore::new(AT_ONCE),
         }
     }
 
+    /// For a call about this path.
+    async fn client_for(&self, path: &Path) -> Result<&Client> {
+        if let Some(Err(why)) = self.mounts.as_ref().map(|mounts| mounts.check(&absolute(path))) {
+            return Err(Error::Generic { store: NAME, source: format!("{}/{path}: {why}", self.url).into() });
+        }
+        self.client().await
+    }
+
     async fn client(&self) -> Result<&Client> {
         let build = || async {
+            // The library's client of the key server, for encryption zones, takes the process's provider.
+            let _ = firesteel_security::default_provider().install_default();
             // Files of this machine must not count: another executor's might differ.
             let builder = ClientBuilder::new()
                 .with_config_dir("/dev/null")
@@ -111,15 +127,19 @@ impl NameNode {
     }
 
     pub async fn status(&self, path: &Path) -> Result<FileStatus> {
-        self.client().await?.get_file_info(&absolute(path)).await.map_err(|error| self.failed(path, error))
+        self.client_for(path)
+            .await?
+            .get_file_info(&absolute(path))
+            .await
+            .map_err(|error| self.failed(path, error))
     }
 
     pub async fn open(&self, path: &Path) -> Result<FileReader> {
-        self.client().await?.read(&absolute(path)).await.map_err(|error| self.failed(path, error))
+        self.client_for(path).await?.read(&absolute(path)).await.map_err(|error| self.failed(path, error))
     }
 
     pub async fn create(&self, path: &Path) -> Result<FileWriter> {
-        let client = self.client().await?;
+        let client = self.client_for(path).await?;
         let file = absolute(path);
         let create = async {
             match client.create(&file, WriteOptions::default().create_parent(false)).await {
@@ -146,7 +166,7 @@ impl NameNode {
 
     /// Makes the directory of `to`, and again if somebody has removed it as empty.
     pub async fn rename(&self, from: &Path, to: &Path, overwrites: bool) -> Result<()> {
-        let client = self.client().await?;
+        let client = self.client_for(to).await?;
         let mut retries = 0;
         loop {
             match client.rename(&absolute(from), &absolute(to), overwrites).await {
@@ -168,7 +188,7 @@ impl NameNode {
         let _permit = self.listings.acquire().await;
         let own = absolute(directory);
         match self
-            .client()
+            .client_for(directory)
             .await?
             .list_status(&own, false)
             .await
@@ -251,7 +271,7 @@ impl NameNode {
     }
 
     async fn delete_unless_filled(&self, path: &Path) -> Result<bool> {
-        match self.client().await?.delete(&absolute(path), false).await {
+        match self.client_for(path).await?.delete(&absolute(path), false).await {
             Err(HdfsError::RPCError(class, _)) if class.ends_with("PathIsNotEmptyDirectoryException") => {
                 Ok(false)
             }

@@ -4,7 +4,7 @@ use super::namenode::NameNode;
 use super::sibling;
 use super::writer::RestartingWriter;
 use async_trait::async_trait;
-use firesteel_sources::files::hdfs::NAME;
+use firesteel_sources::files::directories::HDFS as NAME;
 use futures::channel::oneshot;
 use object_store::path::Path;
 use object_store::{Error, MultipartUpload, PutPayload, PutResult, Result, UploadPart};
