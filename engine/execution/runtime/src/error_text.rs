@@ -108,12 +108,11 @@ fn plain(text: &str) -> String {
             "the result could not be written to its end: the target is not writable, or the disk is full\nhint: {WRITABLE}"
         );
     }
-    // Where no credentials are given, those of a machine in the cloud are asked for.
-    if text.contains("169.254.169.254") {
+    // Where Azure or Google gets no login, that of a machine in the cloud is asked for.
+    if text.contains("169.254.169.254") && !text.contains("\nhint: ") {
         return format!(
-            "{text}\nhint: there are no credentials for this store: export AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY before submit, \
-             or put firesteel.store.aws_access_key_id and its secret into ~/.firesteel/defaults.conf; for what is public, --conf \
-             firesteel.store.aws_skip_signature=true"
+            "{text}\nhint: there is no login for this store: give one in ~/.firesteel/defaults.conf, or for what is public, --conf \
+             firesteel.store.skip_signature=true. submit doctor URL shows who asks"
         );
     }
     // As other tools take them; here a script is no place for keys.

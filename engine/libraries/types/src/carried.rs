@@ -27,6 +27,11 @@ const CLASSES: [&str; 8] = [
 ];
 
 impl Condition {
+    /// A store's address or settings are wrong. That is no `PATH_NOT_FOUND`, which scripts take for "no data yet".
+    pub fn unopened_store(message: impl Into<String>) -> Self {
+        Self::new("OBJECT_STORE_ERROR", "58030", message.into())
+    }
+
     /// One line, to be a function's error: [`Self::found_in`] finds it wherever it is quoted.
     pub fn carried(&self) -> String {
         let value = json!({

@@ -7,7 +7,8 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use datafusion::object_store::path::Path;
 use datafusion::object_store::{Error, ObjectMeta, ObjectStore, ObjectStoreExt};
 use firesteel_sources::authorization::{PathAccess, Privilege};
-use firesteel_sources::files::hdfs::{is_directory, is_hdfs};
+use firesteel_sources::files::directories::{delete_if_empty, is_directory, is_hdfs};
+use firesteel_sources::files::listing::with_short_first_page;
 use firesteel_spark_files::place::{self, Address};
 use firesteel_spark_tree::{Condition, Options};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -65,10 +66,10 @@ async fn run(store: &dyn ObjectStore, path: &Path, command: Command) -> Result<V
             if let Some(object) = head(store, path).await? {
                 return Ok(file_entry(&object));
             }
-            if is_hdfs(store) {
-                return Ok(is_directory(store, path).await.then(|| directory_entry(path)).into());
-            }
-            return Ok(store.list(Some(path)).try_next().await?.map(|_| directory_entry(path)).into());
+            let exists = is_directory(store, path).await
+                || !is_hdfs(store)
+                    && with_short_first_page(store.list(Some(path)).try_next()).await?.is_some();
+            return Ok(exists.then(|| directory_entry(path)).into());
         }
         Command::List => {
             let listed = store.list_with_delimiter(Some(path)).await?;
@@ -81,21 +82,24 @@ async fn run(store: &dyn ObjectStore, path: &Path, command: Command) -> Result<V
         }
         Command::Write(content) => drop(store.put(path, content.into()).await?),
         Command::Delete => {
-            delete(store, objects_at(store, path).await?).await?;
-            if is_directory(store, path).await {
-                store.delete(path).await?;
-            }
+            delete(store, objects_at(store, path).await?.into_iter().map(|object| object.location)).await?;
+            delete_if_empty(store, path).await?;
         }
         Command::Rename(target) if is_hdfs(store) => store.rename_if_not_exists(path, &target).await?,
         Command::Rename(target) => {
             // Nothing is deleted until all is copied.
             let objects = objects_at(store, path).await?;
-            let copy = async |from: &Path| {
-                let rest = from.prefix_match(path).into_iter().flatten();
-                store.copy(from, &target.parts().chain(rest).collect()).await
+            let copy = async |from: &ObjectMeta| {
+                let rest = from.location.prefix_match(path).into_iter().flatten();
+                // The marker of a directory is listed under a name that nothing has.
+                if from.size == 0 && head(store, &from.location).await?.is_none() {
+                    return Ok(());
+                }
+                store.copy(&from.location, &target.parts().chain(rest).collect()).await
             };
             stream::iter(&objects).map(Ok).try_for_each_concurrent(COPIES_AT_ONCE, copy).await?;
-            delete(store, objects).await?;
+            delete(store, objects.into_iter().map(|object| object.location)).await?;
+            delete_if_empty(store, path).await?;
         }
     }
     Ok(Value::Null)
@@ -107,27 +111,30 @@ async fn head(store: &dyn ObjectStore, path: &Path) -> Result<Option<ObjectMeta>
     }
     match store.head(path).await {
         Err(Error::NotFound { .. }) => Ok(None),
+        // A policy for `t/*` says nothing of the key `t`.
+        Err(Error::PermissionDenied { .. })
+            if !is_hdfs(store)
+                && matches!(
+                    store.head(&path.clone().join("_SUCCESS")).await,
+                    Ok(_) | Err(Error::NotFound { .. })
+                ) =>
+        {
+            Ok(None)
+        }
         found => found.map(Some),
     }
 }
 
-/// The object itself, or all below the directory but for the markers of directories.
-async fn objects_at(store: &dyn ObjectStore, path: &Path) -> Result<Vec<Path>, Error> {
-    if head(store, path).await?.is_some() {
-        return Ok(vec![path.clone()]);
+/// The object itself, or all below the directory with the markers of directories.
+async fn objects_at(store: &dyn ObjectStore, path: &Path) -> Result<Vec<ObjectMeta>, Error> {
+    match head(store, path).await? {
+        Some(object) => Ok(vec![object]),
+        None => store.list(Some(path)).try_collect().await,
     }
-
-    let mut paths = Vec::new();
-    let mut listed = store.list(Some(path));
-    while let Some(object) = listed.try_next().await? {
-        if object.size > 0 || head(store, &object.location).await?.is_some() {
-            paths.push(object.location);
-        }
-    }
-    Ok(paths)
 }
 
-async fn delete(store: &dyn ObjectStore, paths: Vec<Path>) -> Result<(), Error> {
+async fn delete(store: &dyn ObjectStore, paths: impl Iterator<Item = Path>) -> Result<(), Error> {
+    let paths = Vec::from_iter(paths);
     store.delete_stream(stream::iter(paths).map(Ok).boxed()).map_ok(drop).try_collect().await
 }
 

@@ -40,10 +40,10 @@ impl Kind {
             return Some(Self::Http);
         }
         match url.scheme() {
-            "s3" | "s3a" => Some(Self::S3),
+            "s3" | "s3a" | "s3n" => Some(Self::S3),
             "gs" => Some(Self::Google),
             "oss" => Some(Self::Oss),
-            "hdfs" => Some(Self::Hdfs),
+            "hdfs" | "viewfs" => Some(Self::Hdfs),
             "az" | "adl" | "azure" | "abfs" | "abfss" | "wasb" | "wasbs" => Some(Self::Azure),
             "https" if S3Host::parse(host).is_some() || host.ends_with(CLOUDFLARE) => Some(Self::S3),
             "https" if AZURE.iter().any(|end| host.ends_with(end)) => Some(Self::Azure),

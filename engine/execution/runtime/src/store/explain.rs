@@ -33,6 +33,15 @@ const CODES: &[(&[&str], &str)] = &[
         &["SlowDown", "503 Service Unavailable", "429 Too Many Requests"],
         "the store has no time for so many requests: fewer executors ask less, --conf firesteel.store.retry_timeout=15m waits longer",
     ),
+    (
+        &["certificate is not trusted: UnknownIssuer"],
+        "name the file with the authority's certificate in SSL_CERT_FILE or AWS_CA_BUNDLE, also in the environment of each worker",
+    ),
+    (
+        &[super::aws::NO_KEYS],
+        "export AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, before submit; for what is public, set \
+         firesteel.store.aws_skip_signature to true. submit doctor URL shows who asks",
+    ),
     (&["the store has not sent anything"], "--conf firesteel.store.read_timeout=5m waits longer"),
     (
         &["operation timed out"],

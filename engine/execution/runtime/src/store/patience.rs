@@ -5,7 +5,7 @@ use crate::store::options::Patience;
 use async_trait::async_trait;
 use bytes::Bytes;
 use firesteel_sources::files::read_ahead;
-use http::{HeaderValue, StatusCode};
+use http::{HeaderValue, Method, StatusCode};
 use http_body::{Body, Frame, SizeHint};
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody,
@@ -13,8 +13,8 @@ use object_store::client::{
 };
 use object_store::{BackoffConfig, ClientOptions, RetryConfig};
 use std::pin::Pin;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 use tokio::time::Sleep;
@@ -33,6 +33,10 @@ pub struct Silence(Duration);
 #[derive(Debug, thiserror::Error)]
 #[error("nobody answers there")]
 struct Unanswered(#[source] HttpError);
+
+#[derive(Debug, thiserror::Error)]
+#[error("the server's certificate is not trusted: {0}")]
+struct Untrusted(String);
 
 /// How stores without conditional puts answer one.
 #[derive(Debug, thiserror::Error)]
@@ -61,6 +65,67 @@ pub struct Connector {
     pub silence: Duration,
     /// Added to the address of each request. It is nobody's to see, and errors show addresses as they were before.
     pub query: Option<String>,
+    pub on_success: Option<OnSuccess>,
+}
+
+/// Called when a client has its first answer that is no refusal.
+#[derive(Clone)]
+pub struct OnSuccess(pub Arc<dyn Fn() + Send + Sync>);
+
+impl OnSuccess {
+    pub fn call(&self) {
+        self.0();
+    }
+}
+
+impl std::fmt::Debug for OnSuccess {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("OnSuccess")
+    }
+}
+
+/// Makes clients whose requests pass through more steps before they are sent.
+#[derive(Clone)]
+pub struct Layered {
+    connector: Connector,
+    layer: Arc<dyn Fn(HttpClient) -> HttpClient + Send + Sync>,
+}
+
+impl Layered {
+    pub fn above(
+        connector: Connector,
+        layer: impl Fn(HttpClient) -> HttpClient + Send + Sync + 'static,
+    ) -> Self {
+        Self { connector, layer: Arc::new(layer) }
+    }
+}
+
+impl std::fmt::Debug for Layered {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.connector.fmt(f)
+    }
+}
+
+impl HttpConnector for Layered {
+    fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
+        self.connector.connect(options).map(self.layer.as_ref())
+    }
+}
+
+/// A request of this kind is not tried again.
+pub fn unsendable(error: impl std::error::Error + Send + Sync + 'static) -> HttpError {
+    HttpError::new(HttpErrorKind::Unknown, error)
+}
+
+/// An answer with all of its text.
+pub async fn buffered(answer: HttpResponse) -> Result<(http::response::Parts, String), HttpError> {
+    let (head, body) = answer.into_parts();
+    let body = body.bytes().await.map_err(|error| HttpError::new(HttpErrorKind::Request, error))?;
+    Ok((
+        head,
+        String::from_utf8(body.into())
+            .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()),
+    ))
 }
 
 impl HttpConnector for Connector {
@@ -70,6 +135,8 @@ impl HttpConnector for Connector {
             client,
             silence: self.silence,
             query: self.query.clone(),
+            on_success: self.on_success.clone(),
+            has_succeeded: AtomicBool::new(false),
             answered: AtomicBool::new(false),
             begun: OnceLock::new(),
         };
@@ -82,6 +149,8 @@ struct Waiting {
     client: HttpClient,
     silence: Duration,
     query: Option<String>,
+    on_success: Option<OnSuccess>,
+    has_succeeded: AtomicBool,
     answered: AtomicBool,
     begun: OnceLock<Instant>,
 }
@@ -95,13 +164,18 @@ impl HttpService for Waiting {
         }
         let upload = Duration::from_secs(request.body().content_length() as u64 / UPLOADED_PER_SECOND);
         let begun = *self.begun.get_or_init(Instant::now);
-        let answer = match tokio::time::timeout(self.silence + upload, self.client.execute(request)).await {
-            Ok(answer) => answer,
-            Err(_) => return Err(silent(self.silence)),
-        };
-        match answer {
+        let is_deletion = request.method() == Method::DELETE
+            || request
+                .uri()
+                .query()
+                .is_some_and(|query| query.starts_with("delete") || query.contains("comp=batch"));
+        let answer = tokio::time::timeout(self.silence + upload, self.client.execute(request)).await;
+        match answer.unwrap_or_else(|_| Err(silent(self.silence))) {
             Ok(answer) => {
                 self.answered.store(true, Ordering::Relaxed);
+                if answer.status().is_success() && !self.has_succeeded.swap(true, Ordering::Relaxed) {
+                    self.on_success.iter().for_each(OnSuccess::call);
+                }
                 if matches!(answer.status(), StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS)
                 {
                     read_ahead::slow_down();
@@ -118,6 +192,14 @@ impl HttpService for Waiting {
                 let body = Watched { body, silence: self.silence, waiting: None };
                 Ok(HttpResponse::from_parts(head, HttpResponseBody::new(body)))
             }
+            // Deleting twice does no harm, which the library does not know.
+            Err(error)
+                if is_deletion
+                    && matches!(error.kind(), HttpErrorKind::Timeout | HttpErrorKind::Interrupted) =>
+            {
+                Err(HttpError::new(HttpErrorKind::Request, error))
+            }
+            Err(error) if let Some(why) = distrust(&error) => Err(unsendable(Untrusted(why))),
             Err(error)
                 if error.kind() == HttpErrorKind::Connect
                     && !self.answered.load(Ordering::Relaxed)
@@ -128,6 +210,12 @@ impl HttpService for Waiting {
             Err(error) => Err(error),
         }
     }
+}
+
+/// Why the server's certificate was refused, if it was.
+fn distrust(error: &(dyn std::error::Error + 'static)) -> Option<String> {
+    let mut causes = std::iter::successors(Some(error), |&error| error.source());
+    causes.find_map(|cause| Some(cause.to_string().split_once("invalid peer certificate: ")?.1.to_owned()))
 }
 
 fn silent(silence: Duration) -> HttpError {

@@ -1,6 +1,7 @@
 //! A store behind a network, with what `object_store` leaves to others: large copies, long reads, servers without ranges, errors with
 //! a way out.
 
+use crate::store::conditional::Conditions;
 use crate::store::explain::{explained, is_refusal};
 use crate::store::open::{Copies, Opened};
 use crate::store::resume::Rest;
@@ -8,11 +9,12 @@ use crate::store::upload::GrowingUpload;
 use crate::store::whole::WholeFiles;
 use async_trait::async_trait;
 use firesteel_sources::directory::{GuardedUpload, SourceSize};
+use firesteel_sources::files::directories::IsDirectory;
 use firesteel_sources::files::version;
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use object_store::path::Path;
 use object_store::{
-    CopyMode, CopyOptions, Error, GetOptions, GetRange, GetResult, GetResultPayload, ListResult,
+    Attribute, CopyMode, CopyOptions, Error, GetOptions, GetRange, GetResult, GetResultPayload, ListResult,
     MultipartUpload, ObjectMeta, ObjectStore, ObjectStoreExt, PutMultipartOptions, PutOptions, PutPayload,
     PutResult, RenameOptions, RenameTargetMode, Result,
 };
@@ -30,6 +32,8 @@ pub struct Remote {
     inner: Arc<dyn ObjectStore>,
     copies: Copies,
     has_equal_parts: bool,
+    conditions: Conditions,
+    lists_from_offset: bool,
     /// For a server that sends no parts of files.
     whole: Option<WholeFiles>,
     /// What tells it from other stores.
@@ -38,8 +42,17 @@ pub struct Remote {
 
 impl Remote {
     pub fn new(opened: Opened, whole: Option<WholeFiles>, key: String) -> Self {
-        let Opened { store, copies, has_equal_parts } = opened;
-        Self { inner: store, copies, has_equal_parts, whole, key }
+        let Opened { store, copies, has_equal_parts, conditions, lists_from_offset, .. } = opened;
+        Self { inner: store, copies, has_equal_parts, conditions, lists_from_offset, whole, key }
+    }
+
+    pub fn unguarded(&self) -> &dyn ObjectStore {
+        self.inner.as_ref()
+    }
+
+    /// Whether the store itself lets only one of several conditional puts win.
+    pub async fn honours_conditions(&self, beside: &Path) -> Result<bool> {
+        self.conditions.are_honoured(self.inner.as_ref(), beside).await
     }
 
     /// Returns once the copy is there, all of it.
@@ -94,7 +107,7 @@ impl fmt::Display for Remote {
 #[async_trait]
 impl ObjectStore for Remote {
     async fn put_opts(&self, location: &Path, payload: PutPayload, options: PutOptions) -> Result<PutResult> {
-        self.inner.put_opts(location, payload, options).await.map_err(explained)
+        self.conditions.put(self.inner.as_ref(), location, payload, options).await.map_err(explained)
     }
 
     async fn put_multipart_opts(
@@ -131,6 +144,13 @@ impl ObjectStore for Remote {
             (result, _) => result,
         };
         let GetResult { payload, meta, range, attributes } = result.map_err(explained)?;
+        // With a hierarchical namespace, Azure answers for a directory as for an empty file.
+        if attributes
+            .get(&Attribute::Metadata("hdi_isfolder".into()))
+            .is_some_and(|flag| flag.as_ref() == "true")
+        {
+            return Err(Error::NotFound { path: location.to_string(), source: Box::new(IsDirectory) });
+        }
         let payload = match payload {
             GetResultPayload::Stream(body) => {
                 let rest = Rest { body, range: range.clone(), tag: meta.e_tag.clone() };
@@ -156,6 +176,13 @@ impl ObjectStore for Remote {
         prefix: Option<&Path>,
         offset: &Path,
     ) -> BoxStream<'static, Result<ObjectMeta>> {
+        if !self.lists_from_offset {
+            let offset = offset.clone();
+            return self
+                .list(prefix)
+                .try_filter(move |file| std::future::ready(file.location > offset))
+                .boxed();
+        }
         let key = self.key.clone();
         let listed = self.inner.list_with_offset(prefix, offset);
         listed.map_ok(move |meta| version::stamp(&key, meta)).map_err(explained).boxed()

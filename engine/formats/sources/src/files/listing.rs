@@ -1,7 +1,7 @@
 //! The one listing under both dialects: which objects at a path are files, and committed. Each dialect chooses its data among them.
 
+use super::directories::is_directory;
 use super::error::address;
-use super::hdfs;
 use super::lake::LakeTable;
 use super::stream_log;
 use crate::directory::{committed_files_below, is_made_by_unfinished_write};
@@ -16,6 +16,23 @@ use std::sync::Arc;
 
 /// Ends the names of the objects by which EMR and old versions of Hadoop mark directories.
 const FOLDER_MARKER: &str = "_$folder$";
+
+/// Of a listing's first page, where a few files tell all that is wanted.
+const SHORT_PAGE: usize = 20;
+
+tokio::task_local! {
+    static FIRST_PAGE_KEYS: usize;
+}
+
+/// For a listing of which only the beginning is read. `ObjectStore::list` has no option for that.
+pub async fn with_short_first_page<T>(listing: impl Future<Output = T>) -> T {
+    FIRST_PAGE_KEYS.scope(SHORT_PAGE, listing).await
+}
+
+/// For the client that sends the request.
+pub fn first_page_keys() -> Option<usize> {
+    FIRST_PAGE_KEYS.try_with(|keys| *keys).ok()
+}
 
 /// What the user's spelling says of a path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,12 +93,20 @@ pub async fn list_with_warm_up(
     let mut first = Box::pin(async { store.list(Some(root)).try_collect::<Vec<_>>().await });
     let mut listed = None;
     let mut file = None;
+    let mut denial = None;
     if kind == PathKind::FileOrDirectory {
         let mut head = std::pin::pin!(head(store, root));
         let may_list = has_directories(url) && !is_local(url) && root.extension().is_none();
         file = loop {
             tokio::select! {
-                file = &mut head => break file?,
+                file = &mut head => break match file {
+                    // A policy for `t/*` says nothing of the key `t`.
+                    Err(error @ object_store::Error::PermissionDenied { .. }) if has_directories(url) && !is_local(url) => {
+                        denial = Some(error);
+                        None
+                    }
+                    file => file?,
+                },
                 objects = &mut first, if may_list && listed.is_none() => listed = Some(objects),
             }
         };
@@ -101,8 +126,13 @@ pub async fn list_with_warm_up(
     if files.is_empty() && !is_marked {
         let directory = std::path::PathBuf::from(address(url, root));
         let is_on_disk = is_local(url) && directory.is_dir() && !is_made_by_unfinished_write(&directory);
-        if is_on_disk || hdfs::is_directory(store.as_ref(), root).await {
+        if is_on_disk || is_directory(store.as_ref(), root).await {
             return Ok(Some(Listing { root: root.clone(), is_file: false, files, uncommitted: Vec::new() }));
+        }
+        if let Some(denial) = denial
+            && may_be_file(store.as_ref(), root).await
+        {
+            return Err(denial.into());
         }
         return Ok(file.map(as_file));
     }
@@ -136,6 +166,18 @@ pub fn check_lake_tables<'a>(
     }
 }
 
+/// For a path below which nothing is listed, and whose own key is denied. The directory above tells, if it may be listed. Otherwise the
+/// path is taken for missing if the keys below it may be read, as with a policy for `t/*`.
+async fn may_be_file(store: &dyn ObjectStore, path: &Path) -> bool {
+    match store.list_with_delimiter(path.parent().as_ref()).await {
+        Ok(above) => above.objects.iter().any(|file| file.location == *path),
+        Err(_) => !matches!(
+            store.head(&path.clone().join("_SUCCESS")).await,
+            Err(object_store::Error::NotFound { .. })
+        ),
+    }
+}
+
 fn is_local(url: &ObjectStoreUrl) -> bool {
     url.as_str().starts_with("file:")
 }
@@ -145,14 +187,14 @@ fn has_directories(url: &ObjectStoreUrl) -> bool {
     !url.as_str().starts_with("http")
 }
 
-async fn head(store: &Arc<dyn ObjectStore>, path: &Path) -> Result<Option<ObjectMeta>> {
+async fn head(store: &Arc<dyn ObjectStore>, path: &Path) -> object_store::Result<Option<ObjectMeta>> {
     if path.is_root() {
         return Ok(None);
     }
     match store.head(path).await {
         Ok(file) => Ok(Some(file)),
         Err(object_store::Error::NotFound { .. }) => Ok(None),
-        Err(error) => Err(error.into()),
+        Err(error) => Err(error),
     }
 }
 

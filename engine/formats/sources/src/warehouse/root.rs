@@ -77,7 +77,11 @@ impl Root {
 
         let mut table = description.decode(&self.location, database, name);
         if let Some(files) = table.files().filter(|_| replacement::is_announced(&table)) {
-            let files = self.storage.committed_files(&super::normalized(&files.location)).await?;
+            let files = match self.storage.committed_files(&super::normalized(&files.location)).await {
+                // Whoever may not read the table still sees it listed.
+                Err(CatalogError::Storage { is_denied: true, .. }) => Vec::new(),
+                files => files?,
+            };
             table = replacement::committed(&table, &files).unwrap_or(table);
         }
         Ok(Some((table, version)))

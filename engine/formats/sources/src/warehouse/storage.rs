@@ -2,7 +2,7 @@
 
 use crate::catalog::{CatalogError, Result};
 use crate::directory::committed_files;
-use crate::files::hdfs;
+use crate::files::directories;
 use bytes::Bytes;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::RuntimeEnv;
@@ -160,20 +160,12 @@ impl Storage {
             }
             Entry::Object(store, path) => {
                 let prefix = format!("{path}/");
-                let relative = |file: &str| file.strip_prefix(&prefix).unwrap_or(file).to_owned();
-                let objects: Vec<_> =
-                    store.list(Some(&path)).try_collect().await.map_err(in_store("list", location))?;
-
-                let mut files = BTreeSet::new();
-                for object in objects {
-                    // The marker of a directory is listed without its slash, under a name that nothing has.
-                    if object.size > 0
-                        || !matches!(store.head(&object.location).await, Err(Error::NotFound { .. }))
-                    {
-                        files.insert(relative(object.location.as_ref()));
-                    }
-                }
-                Ok(files)
+                let relative = |file: ObjectPath| {
+                    file.as_ref().strip_prefix(&prefix).map_or(file.to_string(), str::to_owned)
+                };
+                let listed =
+                    files_and_markers(store.as_ref(), &path).await.map_err(in_store("list", location))?;
+                Ok(listed.files.into_iter().map(relative).collect())
             }
         }
     }
@@ -192,7 +184,12 @@ impl Storage {
         let Entry::Object(store, path) = self.entry(&url)? else { return Ok(Vec::new()) };
 
         let files = committed_files(&store, &path, || store.list(Some(&path)).try_collect()).await;
-        Ok(files.map_err(in_store("list", location))?.into_iter().map(|file| file.location.into()).collect())
+        let files = files.map_err(|error| {
+            let why = error.to_string();
+            let is_denied = why.contains("Permission denied") || why.contains("403 Forbidden");
+            failure("list", location, why, is_denied)
+        });
+        Ok(files?.into_iter().map(|file| file.location.into()).collect())
     }
 
     /// Copies these files of one directory into another of the same store. On a disk they are hard links.
@@ -266,10 +263,16 @@ impl Storage {
 
     /// Deletes a directory with all that is in it.
     pub async fn delete_directory(&self, location: &str) -> Result<()> {
-        let Entry::Disk(directory) = self.entry(location)? else {
-            self.delete_files(location, &self.files(location).await?).await?;
-            self.delete_if_empty(location).await;
-            return Ok(());
+        let directory = match self.entry(location)? {
+            Entry::Disk(directory) => directory,
+            Entry::Object(store, path) => {
+                // With the markers of its directories.
+                let listed = store.list(Some(&path)).map_ok(|file| file.location).try_collect().await;
+                let all = listed.map_err(in_store("list", location))?;
+                delete_objects(store.as_ref(), all).await.map_err(in_store("delete", location))?;
+                self.delete_if_empty(location).await;
+                return Ok(());
+            }
         };
         let delete = move || {
             // So no reader sees a part of the rows, also after a crash.
@@ -284,16 +287,56 @@ impl Storage {
         on_disk("delete", location, delete).await
     }
 
-    /// Object stores have no empty directories.
+    /// Buckets have no empty directories.
     pub async fn delete_if_empty(&self, location: &str) {
         match self.entry(location) {
             Ok(Entry::Disk(directory)) => drop(tokio::fs::remove_dir(directory).await),
-            Ok(Entry::Object(store, path)) if hdfs::is_directory(store.as_ref(), &path).await => {
-                drop(store.delete(&path).await)
-            }
-            _ => {}
+            Ok(Entry::Object(store, path)) => drop(directories::delete_if_empty(store.as_ref(), &path).await),
+            Err(_) => {}
         }
     }
+
+    /// Makes room for a new table: a write that must not find its directory would find an empty one, or the marker of one.
+    pub async fn delete_if_unused(&self, location: &str) {
+        if let Ok(Entry::Object(store, path)) = self.entry(location)
+            && let Ok(Listed { files, markers }) = files_and_markers(store.as_ref(), &path).await
+            && files.is_empty()
+        {
+            let _ = delete_objects(store.as_ref(), markers).await;
+        }
+        self.delete_if_empty(location).await;
+    }
+}
+
+#[derive(Default)]
+struct Listed {
+    files: Vec<ObjectPath>,
+    markers: Vec<ObjectPath>,
+}
+
+/// The marker of a directory is listed without its slash, under a name that nothing has.
+async fn files_and_markers(store: &dyn ObjectStore, directory: &ObjectPath) -> Result<Listed, Error> {
+    let objects: Vec<_> = store.list(Some(directory)).try_collect().await?;
+    let mut listed = Listed::default();
+    for object in objects {
+        let is_marker = object.size == 0
+            && (object.location == *directory
+                || matches!(store.head(&object.location).await, Err(Error::NotFound { .. })));
+        if is_marker { &mut listed.markers } else { &mut listed.files }.push(object.location);
+    }
+    Ok(listed)
+}
+
+async fn delete_objects(store: &dyn ObjectStore, paths: Vec<ObjectPath>) -> Result<(), Error> {
+    let mut deleted = store.delete_stream(futures::stream::iter(paths).map(Ok).boxed());
+    while let Some(outcome) = deleted.next().await {
+        if let Err(error) = outcome
+            && !matches!(error, Error::NotFound { .. })
+        {
+            return Err(error);
+        }
+    }
+    Ok(())
 }
 
 fn failure(action: &'static str, location: &str, why: String, is_denied: bool) -> CatalogError {

@@ -18,7 +18,7 @@ impl Address {
             Some((scheme, rest)) if scheme != "file" => {
                 let (authority, rest) = rest.split_once('/').unwrap_or((rest, ""));
                 let store = ObjectStoreUrl::parse(format!("{scheme}://{authority}"))
-                    .map_err(|error| Condition::new("PATH_NOT_FOUND", "42K03", format!("{path}: {error}")))?;
+                    .map_err(|error| Condition::unopened_store(format!("{path}: {error}")))?;
                 Ok(Self { store, names: names(rest) })
             }
             _ => {

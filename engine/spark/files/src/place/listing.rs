@@ -173,7 +173,7 @@ pub fn no_path() -> Condition {
 
 pub fn store(state: &SessionState, url: &ObjectStoreUrl) -> Result<Arc<dyn ObjectStore>, Condition> {
     let store = state.runtime_env().object_store(url);
-    store.map_err(|error| Condition::new("PATH_NOT_FOUND", "42K03", error.strip_backtrace()))
+    store.map_err(|error| Condition::unopened_store(error.strip_backtrace()))
 }
 
 /// Whether there is a file or a directory, also an empty one.

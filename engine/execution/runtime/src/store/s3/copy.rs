@@ -1,31 +1,29 @@
 //! Copies within S3 of what is too large for one request: the store copies part by part, and nothing passes through here.
 //! <https://docs.aws.amazon.com/AmazonS3/latest/API/API_UploadPartCopy.html>
 
+use crate::store::keys::PATH;
 use futures::{StreamExt, TryStreamExt, stream};
 use http::{Method, Request, StatusCode};
-use object_store::aws::{AmazonS3, AwsAuthorizer};
+use object_store::aws::AmazonS3;
 use object_store::client::{HttpClient, HttpError, HttpRequestBody};
 use object_store::multipart::{MultipartStore, PartId};
 use object_store::path::Path;
 use object_store::signer::Signer;
 use object_store::{Error, Result};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::utf8_percent_encode;
 use std::ops::Range;
 use std::time::Duration;
 
-/// What S3 leaves as it is in a path.
-const PATH: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');
 const AT_ONCE: usize = 8;
 /// After so many tries of one part, with a second more between each, the copy has failed.
 const TRIES: u32 = 8;
 
-/// Copies by parts within one bucket, with signed requests.
+/// Copies by parts within one bucket. Its client signs the requests.
 #[derive(Debug)]
 pub struct PartCopier {
     pub store: AmazonS3,
     pub client: HttpClient,
     pub bucket: String,
-    pub region: String,
     pub part_bytes: u64,
 }
 
@@ -125,12 +123,10 @@ impl PartCopier {
         let number = (index + 1).to_string();
         url.query_pairs_mut().clear().append_pair("partNumber", &number).append_pair("uploadId", upload);
         let source = utf8_percent_encode(from.as_ref(), &PATH);
-        let mut request = Request::put(url.as_str())
+        let request = Request::put(url.as_str())
             .header("x-amz-copy-source", format!("{}/{source}", self.bucket))
             .header("x-amz-copy-source-range", format!("bytes={}-{}", range.start, range.end - 1))
             .body(HttpRequestBody::empty())?;
-        let credential = self.store.credentials().get_credential().await?;
-        AwsAuthorizer::new(&credential, "s3", &self.region).authorize(&mut request, None);
         let (head, body) = self.client.execute(request).await?.into_parts();
         let body = String::from_utf8_lossy(&body.bytes().await?).into_owned();
         // An error may come late, when 200 has been said.
