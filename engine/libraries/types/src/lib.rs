@@ -10,6 +10,7 @@ mod conf;
 mod data_type;
 mod ddl;
 mod generation;
+pub mod hive_text;
 mod json;
 mod partition_transform;
 mod rounding;

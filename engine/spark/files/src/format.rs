@@ -82,7 +82,7 @@ impl TableFormat for FileFormat {
             options: &table.options,
             columns: &fields(table.write_schema()?)?,
             arrangement: Default::default(),
-            check: None,
+            change: None,
             is_one_partition: false,
         };
         output.plan(&files(cx, &session(cx)), self.0).await.map_err(source_error)

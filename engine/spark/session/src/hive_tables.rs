@@ -5,6 +5,7 @@ use crate::catalog::Table;
 use firesteel_common::hadoop::bare_name;
 use firesteel_sources::warehouse::says_external;
 use firesteel_spark_sql::set_hive_format;
+use firesteel_spark_tree::hive_text::{TextSerDe, is_property};
 use firesteel_spark_tree::{Condition, MetadataChange, Options, TableDefinition};
 
 const TEXT: &str = "hivetext";
@@ -46,6 +47,10 @@ pub(crate) fn resolve_format(new: &mut TableDefinition) -> Result<(), Condition>
     }
     // A SerDe also reads the table's properties.
     new.options.extend(new.properties.clone().into_iter().filter(|(key, _)| is_serde_property(key)));
+    new.options = std::mem::take(&mut new.options)
+        .into_iter()
+        .map(|(key, value)| (key.to_lowercase(), value))
+        .collect();
     if new.options.remove("line.delim").is_some_and(|separator| separator != "\n") {
         return Err(Condition::unsupported("LINES TERMINATED BY anything but '\\n'"));
     }
@@ -69,7 +74,9 @@ pub(crate) fn makes_external(table: &Table, change: &MetadataChange) -> bool {
 }
 
 fn is_serde_property(key: &str) -> bool {
-    key.starts_with("serialization.") || key.ends_with(".delim") || key == "timestamp.formats"
+    [None, Some(TextSerDe::OpenCsv), Some(TextSerDe::OpenXJson)]
+        .into_iter()
+        .any(|serde| is_property(serde, key))
 }
 
 impl StatementContext<'_> {

@@ -1,6 +1,7 @@
 //! `STORED AS` and `ROW FORMAT` of Hive's tables.
 
 use crate::parser::Parser;
+use firesteel_spark_tree::hive_text::{SERDE_CLASS, TextSerDe};
 use firesteel_spark_tree::{Condition, TableDefinition};
 
 const TEXT: &str = "hivetext";
@@ -34,7 +35,11 @@ const DELIMITERS: [(&[&str], &str); 6] = [
 
 /// Makes it a table of Hive, with the format that a keyword or a class stands for.
 pub fn set_hive_format(table: &mut TableDefinition, name: &str) -> Result<(), Condition> {
-    let last = name.rsplit('.').next().unwrap_or(name);
+    let mut last = name.rsplit('.').next().unwrap_or(name);
+    if TextSerDe::of_class(name).is_some() {
+        table.options.insert(SERDE_CLASS.to_owned(), name.to_owned());
+        last = "textfile";
+    }
     let Some((_, format)) = FORMATS.iter().find(|(known, _)| known.eq_ignore_ascii_case(last)) else {
         return Err(Condition::unsupported(format!("Hive's {name}"))
             .instead("TEXTFILE, PARQUET, ORC or AVRO, or USING csv or json"));

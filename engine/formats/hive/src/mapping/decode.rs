@@ -6,6 +6,7 @@ use firesteel_sources::catalog::{
     BUCKETS, DEFAULT_CATALOG, HIDDEN, HIVE_SERDE, REGISTERED_PARTITIONS, TableFiles, TableKind,
     TableMetadata, UNSUPPORTED, ViewDefinition,
 };
+use firesteel_types::hive_text::{self, SERDE_CLASS, TextSerDe};
 use serde_json::json;
 
 /// A table that we cannot read is marked as [`UNSUPPORTED`], so that it can still be listed and dropped.
@@ -108,16 +109,18 @@ fn partition_columns(table: &Table) -> Vec<String> {
 pub fn hive_format(table: &Table, storage: &StorageDescriptor) -> Result<(String, Properties), String> {
     let serde = storage.serde_info.serialization_library.as_deref().unwrap_or("no SerDe");
     let input = storage.input_format.as_deref().unwrap_or("no input format");
+    let text_serde = TextSerDe::of_class(serde);
     let is_it = |format: &&HiveFormat| {
-        serde.strip_prefix(PACKAGE) == Some(format.serde) && input.strip_prefix(PACKAGE) == Some(format.input)
+        let has_serde =
+            serde.strip_prefix(PACKAGE) == Some(format.serde) || format.name == TEXT && text_serde.is_some();
+        has_serde && input.strip_prefix(PACKAGE) == Some(format.input)
     };
     let format =
         FORMATS.iter().find(is_it).ok_or_else(|| format!("it is stored with {serde} and {input}"))?;
 
-    let mut options = Properties::new();
+    let mut options = Properties::from_iter(text_serde.map(|_| (SERDE_CLASS.to_owned(), serde.to_owned())));
     for (key, value) in storage.serde_info.parameters.iter().chain(&table.parameters) {
-        let is_of_text =
-            key.starts_with("serialization.") || key.ends_with(".delim") || key == "timestamp.formats";
+        let is_of_text = hive_text::is_property(text_serde, key);
         let option = match (format.name, key.as_str()) {
             (TEXT, "line.delim") => continue,
             (TEXT, "colelction.delim") => "collection.delim",
@@ -155,9 +158,6 @@ fn files(table: &Table, columns: Result<Vec<Field>, String>) -> (TableFiles, Opt
         Some(hudi) if hudi.ends_with("hudi") => Ok(("hudi".to_owned(), options)),
         _ if table.has_parameter("transactional", "true") => {
             Err("it is a transactional table of Hive".to_owned())
-        }
-        _ if table.has_parameter("projection.enabled", "true") => {
-            Err("Athena projects its partitions, and registers none".to_owned())
         }
         _ if let Some(handler) = table.parameter("storage_handler") => {
             Err(format!("it is stored by {handler}"))

@@ -5,6 +5,7 @@ use crate::model::{EXTERNAL, MANAGED, Table, VIEW};
 use firesteel_sources::catalog::{
     DEFAULT_CATALOG, HIDDEN, HIVE_SERDE, TableFiles, TableKind, TableMetadata, ViewDefinition,
 };
+use firesteel_types::hive_text::SERDE_CLASS;
 
 /// A metastore's database may hold 4,000 bytes in a value.
 const SCHEMA_PART_CHARS: usize = 1000;
@@ -162,10 +163,19 @@ fn set_files(
 
     let options = &mut table.storage_descriptor.serde_info.parameters;
     options.clone_from(&files.options);
+    let serde = options.remove(SERDE_CLASS).filter(|_| is_hive_serde);
+    // Hive's CSV reader knows only these spellings.
+    for name in ["separatorChar", "quoteChar", "escapeChar"].into_iter().filter(|_| serde.is_some()) {
+        let value = options.remove(&name.to_lowercase());
+        options.extend(value.map(|value| (name.to_owned(), value)));
+    }
     // Hive 2 knows only this spelling.
     options.extend(
         files.options.get("collection.delim").map(|value| ("colelction.delim".to_owned(), value.clone())),
     );
+    if serde.is_some() {
+        table.storage_descriptor.serde_info.serialization_library = serde;
+    }
     if !is_hive_serde {
         set(table, PROVIDER, &files.format);
         set(table, PARTITION_PROVIDER, "catalog");

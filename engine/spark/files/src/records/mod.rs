@@ -6,13 +6,16 @@ mod xml_tags;
 pub use read::RecordReader;
 
 use crate::{Files, options};
-use arrow::array::RecordBatch;
+use arrow::array::{ArrayRef, RecordBatch, StringArray};
+use arrow::datatypes::{FieldRef, Schema};
 use datafusion::error::Result;
 use firesteel_sources::files::ignored::IgnoredFiles;
 use firesteel_spark_functions::time::pattern::ParserPolicy;
 use firesteel_spark_functions::{RecordCodec, RecordFormat};
+use firesteel_spark_tree::hive_text::{FOOTER_LINES, HEADER_LINES, SERDE_CLASS, TextSerDe};
 use firesteel_spark_tree::{Condition, Options};
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct RecordOptions {
@@ -20,6 +23,9 @@ pub struct RecordOptions {
     pub encoding: String,
     pub ignored: IgnoredFiles,
     corrupt_column: String,
+    /// So many lines at the start and at the end of each file are no rows.
+    pub header_lines: usize,
+    pub footer_lines: usize,
 }
 
 impl RecordOptions {
@@ -49,6 +55,20 @@ impl RecordOptions {
             all.entry("ignoresurroundingspaces".to_owned()).or_insert_with(|| "false".to_owned());
         }
 
+        let serde = given.get(SERDE_CLASS).and_then(|class| TextSerDe::of_class(class));
+        if matches!(serde, Some(TextSerDe::OpenXJson | TextSerDe::HiveJson))
+            && !options::flag(given, "ignore.malformed.json", false)?
+        {
+            all.insert("mode".to_owned(), "FAILFAST".to_owned());
+        }
+        let lines = |name: &str| {
+            let count = given
+                .get(name)
+                .filter(|_| format == RecordFormat::HiveText)
+                .map_or(Ok(0), |count| count.trim().parse());
+            count.map_err(|_| options::invalid(format!("{name} has to be a number of lines")))
+        };
+
         let time_zone = options::time_zone(given, files.session);
         let default_encoding = given.get("serialization.encoding").map_or("UTF-8", String::as_str);
         Ok(Self {
@@ -61,7 +81,27 @@ impl RecordOptions {
             encoding: options::encoding(given, default_encoding)?,
             ignored: options::ignored_files(given, files)?,
             corrupt_column,
+            header_lines: lines(HEADER_LINES)?,
+            footer_lines: lines(FOOTER_LINES)?,
         })
+    }
+
+    pub fn check_writable(&self) -> Result<(), Condition> {
+        let what = match self.codec.serde() {
+            Some(TextSerDe::OpenXJson | TextSerDe::HiveJson) => "writing a table with a SerDe for JSON",
+            _ if self.footer_lines > 0 => "writing a table with skip.footer.line.count",
+            _ => return Ok(()),
+        };
+        Err(Condition::unsupported(what).instead("a table USING json or csv"))
+    }
+
+    /// What a table that skips a header gets as that, from the names of its columns.
+    pub fn header_line(&self, columns: &Schema) -> Result<String> {
+        let name = |column: &FieldRef| {
+            (column.name().clone(), Arc::new(StringArray::from(vec![column.name().as_str()])) as ArrayRef)
+        };
+        let names = RecordBatch::try_from_iter(columns.fields().iter().map(name))?;
+        Ok(self.codec.print(names.into())?.iter().flatten().collect())
     }
 
     pub fn is_xml(&self) -> bool {
@@ -76,13 +116,17 @@ impl RecordOptions {
         self.codec.options.get(name).map_or(default, String::as_str)
     }
 
-    pub fn header(&self) -> String {
+    pub fn header(&self, columns: &Schema) -> Result<String> {
+        if self.header_lines > 0 {
+            return Ok((self.header_line(columns)? + "\n").repeat(self.header_lines));
+        }
+
         let usual = format!("version=\"1.0\" encoding=\"{}\" standalone=\"yes\"", self.encoding);
-        match (self.text("declaration", &usual), self.text("roottag", "ROWS")) {
+        Ok(match (self.text("declaration", &usual), self.text("roottag", "ROWS")) {
             _ if !self.is_xml() => String::new(),
             ("", root) => format!("<{root}>\n"),
             (declaration, root) => format!("<?xml {declaration}?>\n<{root}>\n"),
-        }
+        })
     }
 
     pub fn write(&self, rows: &RecordBatch, out: &mut String) -> Result<()> {

@@ -12,6 +12,7 @@ use arrow::datatypes::{DataType, Field, Fields, SchemaRef};
 use datafusion::error::Result;
 use firesteel_operators::batches::BATCH_BYTES;
 use firesteel_spark_functions::XmlSchema;
+use firesteel_spark_tree::hive_text::TextSerDe;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -31,17 +32,44 @@ pub struct RecordReader {
     full: VecDeque<RecordBatch>,
     /// What the XML declaration names, if no option does.
     declared: Option<Charset>,
+    header_lines_left: usize,
+    /// Set for a file that has a header only if it begins with this line.
+    own_header: Option<String>,
+    footer_lines: usize,
+    /// The last lines, which may be the footer.
+    held: VecDeque<Vec<u8>>,
+}
+
+/// `part-00000-UUID-c000`, perhaps with `.txt` and a codec's ending. The files of Spark's CSV writer end with `.csv`.
+fn is_named_by_insert(name: &str) -> bool {
+    let is_count = |rest: &str| rest.bytes().take(3).filter(u8::is_ascii_digit).count() == 3;
+    name.starts_with("part-")
+        && ["-c", ".c"].iter().any(|mark| name.rsplit_once(mark).is_some_and(|(_, rest)| is_count(rest)))
+        && ![".csv", ".tsv", ".json"].iter().any(|ending| name.contains(ending))
 }
 
 impl RecordReader {
+    /// `name_at_start` is the file's name, if it is read from its start.
     pub fn of_rows(
         options: Arc<RecordOptions>,
         file: &SchemaRef,
         wanted: &[usize],
         batch_size: usize,
+        name_at_start: Option<&str>,
     ) -> Result<Self> {
         let goal = Goal::Rows { file: Arc::clone(file), wanted: Arc::new(file.project(wanted)?) };
-        Ok(Self { goal, batch_size, ..Self::of_types(options) })
+        // Spark's INSERT writes neither header nor footer, whatever the table says. Athena loses those rows.
+        let is_inserted = name_at_start.is_some_and(is_named_by_insert);
+        Ok(Self {
+            goal,
+            batch_size,
+            header_lines_left: name_at_start.map_or(0, |_| options.header_lines),
+            own_header: (is_inserted && options.header_lines > 0)
+                .then(|| options.header_line(file))
+                .transpose()?,
+            footer_lines: if is_inserted { 0 } else { options.footer_lines },
+            ..Self::of_types(options)
+        })
     }
 
     pub fn of_types(options: Arc<RecordOptions>) -> Self {
@@ -52,6 +80,29 @@ impl RecordReader {
             records: StringBuilder::new(),
             full: VecDeque::new(),
             declared: None,
+            header_lines_left: 0,
+            own_header: None,
+            footer_lines: 0,
+            held: VecDeque::new(),
+        }
+    }
+
+    fn add_line(&mut self, line: &[u8]) -> Result<()> {
+        if self.header_lines_left > 0
+            && self.own_header.as_ref().is_none_or(|own| own.as_bytes().eq_ignore_ascii_case(line))
+        {
+            self.header_lines_left -= 1;
+            return Ok(());
+        }
+        self.header_lines_left = 0;
+        if self.footer_lines == 0 {
+            return self.add(line);
+        }
+
+        self.held.push_back(line.to_vec());
+        match self.held.len() > self.footer_lines {
+            true => self.held.pop_front().map_or(Ok(()), |row| self.add(&row)),
+            false => Ok(()),
         }
     }
 
@@ -116,7 +167,9 @@ fn parse(
     wanted: &SchemaRef,
 ) -> Result<RecordBatch> {
     // Hive's values go by their places.
-    let parsed = if options.is_xml() { wanted } else { file };
+    let has_names =
+        options.is_xml() || matches!(options.codec.serde(), Some(TextSerDe::OpenXJson | TextSerDe::HiveJson));
+    let parsed = if has_names { wanted } else { file };
     let corrupt = &options.corrupt_column;
     let extra =
         parsed.index_of(corrupt).is_err().then(|| Arc::new(Field::new(corrupt, DataType::Utf8, true)));
@@ -142,7 +195,7 @@ impl Parser for RecordReader {
 
         let mut position = 0;
         while let Some(line) = rows::line(text, position, last, None) {
-            self.add(&text[line.start..line.end])?;
+            self.add_line(&text[line.start..line.end])?;
             position = line.next;
         }
         Ok(position)

@@ -58,7 +58,9 @@ impl FileReader for Format {
     fn has_splits(&self) -> bool {
         let are_lines = match self {
             Self::Typed(format, options) => *format == Typed::Orc && options.row_masks.is_empty(),
-            Self::Records(options) | Self::XmlTypes(options) => !options.is_xml(),
+            Self::Records(options) | Self::XmlTypes(options) => {
+                !options.is_xml() && options.header_lines <= 1 && options.footer_lines == 0
+            }
             Self::Excel(_) | Self::ExcelColumns(_) => false,
             Self::Csv(reading) | Self::CsvTypes { reading, .. } => {
                 !reading.multi_line && reading.line_separator.is_none()
@@ -103,7 +105,8 @@ impl FileReader for Format {
             }))));
         }
         let at_start = split.range.as_ref().is_none_or(|range| range.start == 0);
-        let parser = self.parser(&split.schema, &split.columns, split.batch_size, at_start)?;
+        let name_at_start = at_start.then(|| split.file.location.filename().unwrap_or_default());
+        let parser = self.parser(&split.schema, &split.columns, split.batch_size, name_at_start)?;
         Ok(Box::pin(blocks::batches(split, self.encoding().to_owned(), self.ignored(), parser)))
     }
 }
@@ -129,21 +132,25 @@ impl Format {
         }
     }
 
-    /// `file` are the columns of a file, `wanted` those that are read.
+    /// `file` are the columns of a file, `wanted` those that are read. `name_at_start` is its name, if it is read from its start.
     pub fn parser(
         &self,
         file: &SchemaRef,
         wanted: &[usize],
         batch_size: usize,
-        at_start: bool,
+        name_at_start: Option<&str>,
     ) -> Result<Box<dyn Parser>> {
         Ok(match self {
             Self::Typed(..) | Self::Excel(_) | Self::ExcelColumns(_) => {
                 return datafusion::common::internal_err!("{} is no text", self.name());
             }
-            Self::Csv(reading) => {
-                Box::new(csv::Reader::new(Arc::clone(reading), file, wanted, batch_size, at_start)?)
-            }
+            Self::Csv(reading) => Box::new(csv::Reader::new(
+                Arc::clone(reading),
+                file,
+                wanted,
+                batch_size,
+                name_at_start.is_some(),
+            )?),
             Self::CsvTypes { reading, first, width } => {
                 Box::new(csv::SchemaInference::new(Arc::clone(reading), first.clone(), *width))
             }
@@ -151,7 +158,7 @@ impl Format {
                 Box::new(json::Reader::new(Arc::clone(reading), Arc::new(file.project(wanted)?), batch_size)?)
             }
             Self::Records(options) => {
-                Box::new(RecordReader::of_rows(Arc::clone(options), file, wanted, batch_size)?)
+                Box::new(RecordReader::of_rows(Arc::clone(options), file, wanted, batch_size, name_at_start)?)
             }
             Self::XmlTypes(options) => Box::new(RecordReader::of_types(Arc::clone(options))),
             Self::JsonTypes(reading) => Box::new(json::SchemaInference::new(Arc::clone(reading))),

@@ -4,10 +4,12 @@
 
 mod columns;
 pub(crate) mod csv;
+mod hive_json;
 mod hive_text;
 pub(crate) mod infer;
 pub(crate) mod json;
 pub(crate) mod messages;
+mod open_csv;
 mod options;
 pub(crate) mod records;
 mod values;

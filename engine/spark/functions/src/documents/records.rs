@@ -8,6 +8,7 @@ use crate::time::pattern::ParserPolicy;
 use arrow::array::{ArrayRef, AsArray, StringArray, StructArray};
 use arrow::datatypes::{DataType as Arrow, Fields};
 use datafusion::error::Result;
+use firesteel_spark_tree::hive_text::{SERDE_CLASS, TextSerDe};
 use firesteel_spark_tree::{DataType, Field, Options};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -28,6 +29,11 @@ pub struct RecordCodec {
 }
 
 impl RecordCodec {
+    /// `None` is `LazySimpleSerDe`.
+    pub fn serde(&self) -> Option<TextSerDe> {
+        TextSerDe::of_class(self.options.get(SERDE_CLASS)?)
+    }
+
     fn call<'a>(&'a self, input: ArrayRef, result: &'a Arrow) -> Call<'a> {
         let constant =
             |text: String| Column { array: Arc::new(StringArray::from(vec![text])), constant: true };
@@ -53,7 +59,11 @@ impl RecordCodec {
         let call = self.call(Arc::new(records), &result);
         let rows = match self.format {
             RecordFormat::Xml => xml::from_xml(&call)?,
-            RecordFormat::HiveText => hive_text::parse(&call)?,
+            RecordFormat::HiveText => match self.serde() {
+                None => hive_text::parse(&call)?,
+                Some(TextSerDe::OpenCsv) => super::open_csv::parse(&call)?,
+                Some(serde) => super::hive_json::parse(&call, serde)?,
+            },
         };
         Ok(rows.as_struct().clone())
     }
@@ -62,6 +72,9 @@ impl RecordCodec {
         let call = self.call(Arc::new(rows), &Arrow::Utf8);
         let records = match self.format {
             RecordFormat::Xml => xml::print(&call, 1)?,
+            RecordFormat::HiveText if self.serde() == Some(TextSerDe::OpenCsv) => {
+                super::open_csv::print(&call)?
+            }
             RecordFormat::HiveText => hive_text::print(&call)?,
         };
         Ok(records.as_string().clone())
