@@ -6,8 +6,9 @@ use crate::thrift_client::ThriftClient;
 use async_trait::async_trait;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_common::hadoop;
+use firesteel_sources::aws::AwsIdentity;
 use firesteel_sources::catalog::{CatalogError, Properties};
-use firesteel_sources::partitions::PartitionValues;
+use firesteel_sources::partitions::{PartitionFilter, PartitionValues};
 use std::sync::Arc;
 
 pub type Result<T> = std::result::Result<T, MetastoreError>;
@@ -26,6 +27,9 @@ pub enum MetastoreError {
     /// It was not carried out.
     #[error("{0}")]
     Refused(String),
+    /// Neither was it, for want of a right.
+    #[error("{0}")]
+    Denied(String),
     /// It may have been carried out.
     #[error("{0}")]
     Failed(String),
@@ -81,7 +85,9 @@ pub trait MetastoreClient: std::fmt::Debug + Send + Sync {
 
     async fn drop_table(&self, table: &Table, deletes_files: bool) -> Result<()>;
 
-    async fn partition_values(&self, table: &Table) -> Result<Vec<PartitionValues>>;
+    /// Those that pass the filter, and perhaps more.
+    async fn partition_values(&self, table: &Table, filter: &PartitionFilter)
+    -> Result<Vec<PartitionValues>>;
 
     /// Those that exist.
     async fn partitions(&self, table: &Table, wanted: &[PartitionValues]) -> Result<Vec<Partition>>;
@@ -91,13 +97,26 @@ pub trait MetastoreClient: std::fmt::Debug + Send + Sync {
 
     async fn alter_partitions(&self, table: &Table, new: &[Partition]) -> Result<()>;
 
-    async fn drop_partition(&self, table: &Table, values: &[String], deletes_files: bool) -> Result<()>;
+    /// Those that do not exist are no error.
+    async fn drop_partitions(
+        &self,
+        table: &Table,
+        dropped: &[PartitionValues],
+        deletes_files: bool,
+    ) -> Result<()>;
 }
 
 #[derive(Debug, Clone)]
 pub enum MetastoreConfig {
-    Thrift { uris: String },
-    Glue { endpoint: Option<String>, region: Option<String>, catalog_id: Option<String> },
+    Thrift {
+        uris: String,
+    },
+    Glue {
+        endpoint: Option<String>,
+        region: Option<String>,
+        catalog_id: Option<String>,
+        identity: Box<AwsIdentity>,
+    },
 }
 
 impl MetastoreConfig {
@@ -111,6 +130,7 @@ impl MetastoreConfig {
                 endpoint: setting("aws.glue.endpoint"),
                 region: setting("aws.region"),
                 catalog_id: setting("hive.metastore.glue.catalogid"),
+                identity: Box::default(),
             });
         }
 
@@ -129,9 +149,13 @@ impl MetastoreConfig {
     pub fn client(self, settings: &Properties, runtime: &Arc<RuntimeEnv>) -> Arc<dyn MetastoreClient> {
         match self {
             Self::Thrift { uris } => Arc::new(ThriftClient::new(uris, settings)),
-            Self::Glue { endpoint, region, catalog_id } => {
-                Arc::new(Glue { endpoint, region, catalog_id, runtime: Arc::clone(runtime) })
-            }
+            Self::Glue { endpoint, region, catalog_id, identity } => Arc::new(Glue {
+                endpoint,
+                region,
+                catalog_id,
+                identity: *identity,
+                runtime: Arc::clone(runtime),
+            }),
         }
     }
 }

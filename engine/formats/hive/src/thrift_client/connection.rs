@@ -19,6 +19,7 @@ const CONNECT_WAIT: Duration = Duration::from_secs(10);
 /// A firewall may have dropped an older connection without a word.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 const DEFAULT_PORT: u16 = 9083;
+const NO_ANSWER: &str = "no answer has come";
 
 /// Catalogs last for one statement, and the server opens a session of its database for each connection.
 static IDLE: Mutex<Vec<Idle>> = Mutex::new(Vec::new());
@@ -42,6 +43,9 @@ pub struct Server {
     /// The server's, if it asks for Kerberos. `_HOST` stands for its name.
     pub principal: Option<String>,
     pub timeout: Duration,
+    /// How often all addresses are tried while none takes a connection, as during a restart.
+    pub retries: u32,
+    pub retry_delay: Duration,
 }
 
 enum Reply {
@@ -59,7 +63,7 @@ impl Server {
     pub fn call(&self, method: &Method, arguments: &Value) -> Result<Value> {
         let mut connection = self.reused().map_or_else(|| self.connect(), Ok)?;
         let mut reply = exchange(&mut connection, method, arguments);
-        if reply.is_err() && method.name.starts_with("get_") {
+        if reply.is_err() && ["get_", "show_", "check_"].iter().any(|start| method.name.starts_with(start)) {
             connection = self.connect()?;
             reply = exchange(&mut connection, method, arguments);
         }
@@ -93,10 +97,23 @@ impl Server {
 
     fn connect(&self) -> Result<Connection> {
         let mut causes = Vec::new();
-        for uri in self.uris.split(',').map(str::trim) {
-            match self.log_in(uri) {
-                Ok(connection) => return Ok(connection),
-                Err(error) => causes.push(format!("{uri} ({error})")),
+        for round in 0..=self.retries {
+            std::thread::sleep(if round == 0 { Duration::ZERO } else { self.retry_delay });
+            causes.clear();
+
+            let mut is_away = false;
+            for uri in self.uris.split(',').map(str::trim) {
+                match self.log_in(uri) {
+                    Ok(connection) => return Ok(connection),
+                    Err(error) => {
+                        is_away |= error.kind() == io::ErrorKind::ConnectionRefused
+                            || error.to_string().contains(NO_ANSWER);
+                        causes.push(format!("{uri} ({error})"));
+                    }
+                }
+            }
+            if !is_away {
+                break;
             }
         }
 
@@ -184,7 +201,7 @@ fn exchange(connection: &mut Connection, method: &Method, arguments: &Value) -> 
 /// The library displays only the kind.
 fn cause(error: thrift::Error) -> String {
     match error {
-        thrift::Error::Transport(error) => format!("no answer has come: {}", error.message),
+        thrift::Error::Transport(error) => format!("{NO_ANSWER}: {}", error.message),
         thrift::Error::Protocol(error) => error.message,
         thrift::Error::Application(error) => error.message,
         other => other.to_string(),

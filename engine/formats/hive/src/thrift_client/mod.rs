@@ -3,6 +3,7 @@
 mod codec;
 mod connection;
 mod gssapi;
+mod lock;
 mod sasl;
 mod service;
 
@@ -12,16 +13,16 @@ use async_trait::async_trait;
 use connection::Server;
 use firesteel_common::hadoop;
 use firesteel_sources::catalog::Properties;
-use firesteel_sources::partitions::{PartitionValues, partition_name, partition_values};
+use firesteel_sources::partitions::{PartitionFilter, PartitionValues, partition_name, partition_values};
 use hadoop_native::security::user::Token;
 use serde_json::{Value, from_value, json};
 use service::*;
 use std::time::Duration;
-use std::time::Instant;
 
-const LOCK_WAIT: Duration = Duration::from_secs(180);
-const LOCK_POLL: Duration = Duration::from_millis(100);
 const ANSWER_WAIT: Duration = Duration::from_secs(600);
+/// Hive's own defaults.
+const CONNECT_RETRIES: u32 = 3;
+const CONNECT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone)]
 pub struct ThriftClient {
@@ -34,9 +35,11 @@ pub struct ThriftClient {
 impl ThriftClient {
     pub fn new(uris: String, settings: &Properties) -> Self {
         let setting = |name| hadoop::setting(settings, name);
-        let seconds = setting("hive.metastore.client.socket.timeout")
-            .and_then(|text| text.trim_end_matches('s').parse().ok());
-        let timeout = seconds.filter(|seconds| *seconds > 0).map_or(ANSWER_WAIT, Duration::from_secs);
+        let time = |name| setting(name)?.trim_end_matches('s').parse().ok().map(Duration::from_secs);
+        let timeout = time("hive.metastore.client.socket.timeout")
+            .filter(|time| !time.is_zero())
+            .unwrap_or(ANSWER_WAIT);
+        let retries = setting("hive.metastore.connect.retries").and_then(|count| count.parse().ok());
 
         let principal = setting("hive.metastore.kerberos.principal").unwrap_or("hive/_HOST");
         let principal = hadoop::metastore_needs_kerberos(settings).then(|| principal.to_owned());
@@ -46,6 +49,8 @@ impl ThriftClient {
                 principal,
                 user: setting(hadoop::USER).unwrap_or("spark").to_owned(),
                 timeout,
+                retries: retries.unwrap_or(CONNECT_RETRIES),
+                retry_delay: time("hive.metastore.client.connect.retry.delay").unwrap_or(CONNECT_RETRY_DELAY),
             },
             refusal: hadoop::refusal("thrift", settings),
             takes_locks: !setting("iceberg.engine.hive.lock-enabled")
@@ -92,40 +97,6 @@ impl ThriftClient {
             }
             altered => altered.map(drop),
         }
-    }
-
-    async fn swap_under_lock(self, old: Table, new: Table, parameter: String) -> Result<()> {
-        let component = json!({
-            "Type": EXCLUSIVE, "Level": TABLE_LEVEL, "Database": old.database_name, "Table": old.name
-        });
-        let request = json!({ "Components": [component], "User": self.server.user, "Host": "firesteel" });
-        let not_locked =
-            |why: String| MetastoreError::Refused(format!("{} cannot be locked: {why}", old.name));
-        let mut lock =
-            self.call(&LOCK, json!([request])).await.map_err(|error| not_locked(error.to_string()))?;
-        let id = json!([{ "Id": lock["Id"] }]);
-
-        let swapped = async {
-            let begun = Instant::now();
-            while lock["State"] == WAITING && begun.elapsed() < LOCK_WAIT {
-                tokio::time::sleep(LOCK_POLL).await;
-                lock = self.call(&CHECK_LOCK, id.clone()).await?;
-            }
-            if lock["State"] != ACQUIRED {
-                return Err(not_locked("another writer holds it, which Hive's SHOW LOCKS names".to_owned()));
-            }
-
-            match self.table(&old.database_name, &old.name).await? {
-                Some(now) if now == old => self.alter(&old, &new, Some(&parameter)).await,
-                _ => Err(MetastoreError::Conflict),
-            }
-        };
-        let swapped = swapped.await;
-
-        if let Err(error) = self.call(&UNLOCK, id).await {
-            tracing::warn!("the lock of {} stays until it expires: {error}", old.name);
-        }
-        swapped
     }
 }
 
@@ -193,7 +164,8 @@ impl MetastoreClient for ThriftClient {
         self.call(&DROP_TABLE, json!([table.database_name, table.name, deletes_files])).await.map(drop)
     }
 
-    async fn partition_values(&self, table: &Table) -> Result<Vec<PartitionValues>> {
+    /// One call has all names, and the server's own filters know only some types and operators.
+    async fn partition_values(&self, table: &Table, _: &PartitionFilter) -> Result<Vec<PartitionValues>> {
         let names: Vec<String> =
             from_value(self.call(&GET_PARTITION_NAMES, json!([table.database_name, table.name, -1])).await?)?;
         Ok(names.iter().map(|name| partition_values(name)).collect())
@@ -235,10 +207,18 @@ impl MetastoreClient for ThriftClient {
         Ok(())
     }
 
-    async fn drop_partition(&self, table: &Table, values: &[String], deletes_files: bool) -> Result<()> {
-        if_found(
-            self.call(&DROP_PARTITION, json!([table.database_name, table.name, values, deletes_files])).await,
-        )
-        .map(drop)
+    async fn drop_partitions(
+        &self,
+        table: &Table,
+        dropped: &[PartitionValues],
+        deletes_files: bool,
+    ) -> Result<()> {
+        for values in dropped {
+            if_found(
+                self.call(&DROP_PARTITION, json!([table.database_name, table.name, values, deletes_files]))
+                    .await,
+            )?;
+        }
+        Ok(())
     }
 }

@@ -94,10 +94,17 @@ const NEW_PARTITIONS: Type = Struct(&[
 ]);
 const LOCK_COMPONENT: Type =
     Struct(&[(1, "Type", I32), (2, "Level", I32), (3, "Database", Text), (4, "Table", Text)]);
-const LOCK_REQUEST: Type =
-    Struct(&[(1, "Components", List(&LOCK_COMPONENT)), (3, "User", Text), (4, "Host", Text)]);
+const LOCK_REQUEST: Type = Struct(&[
+    (1, "Components", List(&LOCK_COMPONENT)),
+    (3, "User", Text),
+    (4, "Host", Text),
+    (5, "Agent", Text),
+]);
 const LOCK_ID: Type = Struct(&[(1, "Id", I64)]);
 const LOCK_STATE: Type = Struct(&[(1, "Id", I64), (2, "State", I32)]);
+const LOCKED_TABLE: Type = Struct(&[(1, "Database", Text), (2, "Table", Text)]);
+const SHOWN_LOCK: Type = Struct(&[(1, "Id", I64), (5, "State", I32), (13, "Agent", Text)]);
+const SHOWN_LOCKS: Type = Struct(&[(1, "Locks", List(&SHOWN_LOCK))]);
 
 pub const SET_USER: Method = Method::new("set_ugi", &[Text, TEXTS]).returns(TEXTS);
 pub const GET_DELEGATION_TOKEN: Method = Method::new("get_delegation_token", &[Text, Text]).returns(Text);
@@ -126,4 +133,6 @@ pub const DROP_PARTITION: Method =
 
 pub const LOCK: Method = Method::new("lock", &[LOCK_REQUEST]).returns(LOCK_STATE);
 pub const CHECK_LOCK: Method = Method::new("check_lock", &[LOCK_ID]).returns(LOCK_STATE);
-pub const UNLOCK: Method = Method::new("unlock", &[LOCK_ID]);
+pub const UNLOCK: Method = Method::new("unlock", &[LOCK_ID]).not_found(1);
+pub const HEARTBEAT: Method = Method::new("heartbeat", &[LOCK_ID]);
+pub const SHOW_LOCKS: Method = Method::new("show_locks", &[LOCKED_TABLE]).returns(SHOWN_LOCKS);
