@@ -37,6 +37,17 @@ pub enum TableOperations {
     ReadOnly,
 }
 
+impl TableOperations {
+    /// A REST catalog says with each table how its store is reached.
+    fn store(&self) -> Option<&crate::catalog::StoreProperties> {
+        match self {
+            Self::Sql(catalog, _) => Some(&catalog.store),
+            Self::Hive(catalog, _) => Some(&catalog.store),
+            Self::Hadoop { .. } | Self::Rest(..) | Self::ReadOnly => None,
+        }
+    }
+}
+
 pub struct IcebergTable {
     pub name: String,
     pub io: FileIO,
@@ -78,6 +89,13 @@ impl IcebergTable {
         metadata: Arc<TableMetadata>,
         metadata_location: Option<String>,
     ) -> Self {
+        if let Some(store) = operations.store() {
+            let elsewhere = ["write.data.path", "write.metadata.path"]
+                .iter()
+                .filter_map(|key| metadata.properties.get(*key));
+            elsewhere.chain([&metadata.location]).for_each(|directory| store.apply_below(directory));
+        }
+
         let ((definition, limits), types) =
             (metadata.definition(metadata.current_schema_id), schema::primitive_types(&metadata.schemas));
         let (name, io, snapshot_id) = (name.to_owned(), io.clone(), metadata.current_snapshot_id);
@@ -96,6 +114,9 @@ impl IcebergTable {
     }
 
     pub async fn load(name: &str, io: &FileIO, operations: TableOperations, file: String) -> Result<Self> {
+        if let Some((store, (directory, _))) = operations.store().zip(file.rsplit_once('/')) {
+            store.apply_below(directory.strip_suffix("/metadata").unwrap_or(directory));
+        }
         let metadata = decode(&io.read(&file).await?, &file)?;
         Ok(Self::new(name, io, operations, Arc::new(metadata), Some(file)))
     }

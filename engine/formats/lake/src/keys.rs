@@ -45,6 +45,10 @@ pub fn check_settings<'a>(
     direction: &str,
     settings: &'a Properties,
 ) -> Result<Vec<&'a str>> {
+    if direction == "write" {
+        check_coordination(table, settings)?;
+    }
+
     let mut unknown = Vec::new();
     for ConnectorSetting { key, name, value } in settings_of(table, settings) {
         check(table, direction, name, value, key)?;
@@ -53,6 +57,42 @@ pub fn check_settings<'a>(
         }
     }
     Ok(unknown)
+}
+
+/// The log stores that Delta itself has. Their writers rely on the store alone, or on being in one process.
+const OWN_LOG_STORES: [&str; 7] =
+    ["S3SingleDriver", "HDFS", "Azure", "GCS", "Local", "IBMCOS", "OracleCloud"];
+
+/// Where Spark's writers take turns by a lock elsewhere, such as in DynamoDB, they would overwrite a commit that is made without it.
+fn check_coordination(table: &dyn LakeTable, settings: &Properties) -> Result<()> {
+    let scheme = table.location().split_once("://").map_or("file", |(scheme, _)| scheme);
+    let catalog = table.name().split('.').next().unwrap_or_default().trim_matches('`');
+    let is_refused = |(key, value): &(&String, &String)| {
+        let class = value.trim().rsplit('.').next().unwrap_or_default();
+        let name = key.trim_start_matches("spark.").trim_start_matches("hadoop.");
+        if let Some(name) = name.strip_prefix("delta.logStore.").filter(|_| table.format().name() == "delta")
+        {
+            let is_own = class.strip_suffix("LogStore").is_some_and(|kind| OWN_LOG_STORES.contains(&kind));
+            return (name == "class" || name.strip_suffix(".impl") == Some(scheme)) && !is_own;
+        }
+        match name.strip_prefix("sql.catalog.").and_then(|rest| rest.split_once('.')) {
+            Some((own, "lock-impl")) if own.eq_ignore_ascii_case(catalog) => {
+                !class.ends_with("InMemoryLockManager")
+            }
+            Some((own, "lock.enabled")) if own.eq_ignore_ascii_case(catalog) => {
+                class.eq_ignore_ascii_case("true")
+            }
+            _ => false,
+        }
+    };
+
+    let Some((key, _)) = settings.iter().find(is_refused) else { return Ok(()) };
+    let message = format!(
+        "{} cannot be written with {key}: other writers take turns by that lock, and would overwrite a commit from here. Leave the \
+         setting out once no writer depends on it",
+        table.name()
+    );
+    Err(Condition { message, ..Condition::unsupported(key) })
 }
 
 /// Before rows are written or removed. Returns the warnings.

@@ -5,6 +5,7 @@
 
 use crate::aws::AwsAccount;
 use crate::catalog::Properties;
+use firesteel_common::aws::AssumedRole;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -36,6 +37,8 @@ pub struct KeyRequest {
 pub enum Protocol {
     IcebergRest,
     Unity,
+    /// The keys are in the catalog's own settings, and last as long as these.
+    Settings,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -55,21 +58,30 @@ impl std::fmt::Debug for Grant {
 }
 
 impl Grant {
-    /// `None` if there are no keys among the properties.
+    /// `None` if the properties say nothing of a store.
     pub fn new(prefix: &str, mut keys: Properties, request: KeyRequest) -> Option<Self> {
         keys.retain(|name, _| {
-            ["s3.", "adls.", "gcs.", "client.region", "expires-at"]
+            ["s3.", "adls.", "gcs.", "client.region", "client.assume-role.", "expires-at"]
                 .iter()
                 .any(|start| name.starts_with(start))
         });
-        let is_key = |name: &String| {
-            name == "s3.access-key-id" || name == "gcs.oauth2.token" || name.starts_with("adls.sas-token.")
-        };
         let prefix = prefix.trim_end_matches('/').to_owned();
-        keys.keys().any(is_key).then(|| Self { prefix, keys, request, issued_at: SystemTime::now() })
+        (!keys.is_empty()).then(|| Self { prefix, keys, request, issued_at: SystemTime::now() })
+    }
+
+    /// Without any, it only says how to reach the store, or how to write there.
+    pub fn has_keys(&self) -> bool {
+        self.keys.keys().any(|name| is_key(name))
+    }
+
+    pub fn assumed_role(&self) -> Option<AssumedRole> {
+        crate::aws::role_of_catalog(&self.keys)
     }
 
     pub fn expires_at(&self) -> SystemTime {
+        if matches!(self.request.protocol, Protocol::Settings) {
+            return self.issued_at + Duration::from_secs(u32::MAX.into());
+        }
         let times = self
             .keys
             .iter()
@@ -85,7 +97,7 @@ impl Grant {
     pub async fn renewed(&self, account: &dyn AwsAccount) -> Result<Arc<Self>, String> {
         let vendor = VENDOR.get().ok_or("this program knows no catalogs")?;
         let new = Self::new(&self.prefix, vendor(self, account).await?, self.request.clone());
-        Ok(new.ok_or("the catalog has handed out none")?.install())
+        Ok(new.filter(Self::has_keys).ok_or("the catalog has handed out none")?.install())
     }
 
     /// Returns the grant that counts for its prefix: the one that was issued last.
@@ -98,6 +110,28 @@ impl Grant {
         all.insert(0, Arc::clone(&newest));
         all.truncate(PREFIXES_MAX);
         newest
+    }
+}
+
+pub fn is_key(name: &str) -> bool {
+    ["s3.access-key-id", "s3.access-key", "gcs.oauth2.token"].contains(&name)
+        || name.starts_with("adls.sas-token.")
+}
+
+/// What a catalog's own settings say of the store counts below this directory, which is one of its tables or its warehouse.
+pub fn apply_settings(catalog: &str, properties: &Properties, directory: &str) {
+    let request = KeyRequest {
+        protocol: Protocol::Settings,
+        catalog: catalog.to_owned(),
+        properties: Properties::new(),
+        path: String::new(),
+        body: serde_json::Value::Null,
+    };
+    let grant = Grant::new(directory, properties.clone(), request).filter(|_| directory.contains("://"));
+    let is_known =
+        |new: &Grant| lock().iter().any(|known| known.prefix == new.prefix && known.keys == new.keys);
+    if let Some(grant) = grant.filter(|grant| !is_known(grant)) {
+        grant.install();
     }
 }
 

@@ -52,7 +52,7 @@ impl UnityCatalog {
         // A passing fault leaves valid keys in use.
         let is_denied = matches!(error, CatalogError::External { sqlstate: INSUFFICIENT_PRIVILEGE, .. });
         let has_valid_keys = vended::grants().iter().any(|grant| {
-            grant.prefix == prefix && !grant.keys.is_empty() && SystemTime::now() < grant.expires_at()
+            grant.prefix == prefix && grant.has_keys() && SystemTime::now() < grant.expires_at()
         });
         if is_denied || !has_valid_keys {
             vended::withdraw(|grant| grant.prefix == prefix);

@@ -14,6 +14,7 @@ pub fn renew_keys<'a>(
             Protocol::IcebergRest => {
                 firesteel_iceberg::renew_keys(grant, account).await.map_err(|error| error.message)
             }
+            Protocol::Settings => Ok(grant.keys.clone()),
             Protocol::Unity => {
                 firesteel_unity::renew_keys(&grant.request).await.map_err(|error| error.to_string())
             }

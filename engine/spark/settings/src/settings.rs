@@ -12,6 +12,8 @@ const OF_CATALOGS: &str = "type catalog-impl metastore warehouse uri default-nam
     token credential scope audience resource oauth2-server-uri prefix header. rest.auth.type rest.sigv4-enabled \
     rest.signing-name rest.signing-region glue.endpoint glue.id hadoop.hive. clients \
     s3.endpoint s3.access-key-id s3.access-key s3.secret-access-key s3.secret-key s3.session-token s3.region client.region \
+    s3.sse. s3.acl s3.write.storage-class client.assume-role. client.factory client.credentials-provider lock-impl \
+    adls.sas-token. gcs.oauth2.token gcs.encryption-key gcs.decryption-key gcs.kms-key-name \
     io-impl s3.path-style-access s3.path.style.access cache-enabled cache. jdbc.schema-version token-refresh-enabled \
     url driver user password ssl sslmode sslrootcert sslcert sslkey numPartitions fetchsize batchsize preferTimestampNTZ queryTimeout \
     pushDownPredicate pushDownAggregate pushDownLimit pushDownOffset pushDownTableSample sessionInitStatement";

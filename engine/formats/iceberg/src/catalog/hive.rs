@@ -12,6 +12,7 @@ use firesteel_lake::catalog::{OWNER, full_name, no_namespace};
 use firesteel_lake::definition::COMMENT;
 use firesteel_lake::error::{self, invalid, table_exists};
 use firesteel_lake::{Attempt, Definition, FileIO, LakeCatalog, LakeFormat, LakeTable, Properties, Result};
+use firesteel_sources::aws::{AwsIdentity, role_of_catalog};
 use firesteel_types::{Condition, DataType, Field};
 use std::sync::Arc;
 
@@ -24,6 +25,7 @@ pub struct HiveCatalog {
     client: Arc<dyn MetastoreClient>,
     warehouse: Option<String>,
     io: FileIO,
+    pub store: super::StoreProperties,
 }
 
 impl HiveCatalog {
@@ -35,20 +37,12 @@ impl HiveCatalog {
         let of_hive: Properties = of_hive.collect();
         let property = |key: &str| properties.get(key).cloned();
 
-        let changes_commits = |key: &&String| {
-            ["client.assume-role.", "client.factory", "client.credentials-provider", "lock-impl"]
-                .iter()
-                .any(|start| key.starts_with(start))
-        };
-        if let Some(key) = properties.keys().find(changes_commits) {
-            return Err(Condition::unsupported(format!("spark.sql.catalog.{name}.{key}")));
-        }
-
         let config = match property("uri") {
             _ if kind == "glue" => MetastoreConfig::Glue {
                 endpoint: property("glue.endpoint"),
-                region: property("client.region"),
+                region: property("client.region").or(property("client.assume-role.region")),
                 catalog_id: property("glue.id"),
+                identity: Box::new(AwsIdentity { role: role_of_catalog(properties), profile: None }),
             },
             Some(uris) => MetastoreConfig::Thrift { uris },
             None => MetastoreConfig::of(&of_hive).ok_or_else(|| {
@@ -62,6 +56,7 @@ impl HiveCatalog {
             client: config.client(&of_hive, &io.0),
             warehouse: property("warehouse"),
             io,
+            store: super::StoreProperties::new(name, properties),
         })
     }
 
@@ -273,7 +268,12 @@ impl LakeCatalog for HiveCatalog {
         let location = match (location, directory) {
             (Some(location), _) => with_scheme(location),
             (None, Some(directory)) => {
-                super::free_location(&self.io, format!("{}/{name}", directory.trim_end_matches('/'))).await?
+                super::free_location(
+                    &self.io,
+                    &self.store,
+                    format!("{}/{name}", directory.trim_end_matches('/')),
+                )
+                .await?
             }
             (None, None) => {
                 return Err(invalid(format!("`{name}` needs a LOCATION, or its catalog a warehouse")));

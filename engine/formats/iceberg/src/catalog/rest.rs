@@ -101,7 +101,9 @@ fn creation(metadata: &TableMetadata) -> Vec<TableUpdate> {
 impl RestCatalog {
     pub fn new(name: &str, uri: String, properties: Properties, io: FileIO) -> Result<Self> {
         Ok(Self {
-            client: RestClient::new(name, uri, properties, || AwsClient::of(&io.0).map_err(storage))?,
+            client: RestClient::new(name, uri, properties, |identity| {
+                AwsClient::of(&io.0, identity).map_err(storage)
+            })?,
             io,
         })
     }

@@ -2,7 +2,7 @@
 
 use firesteel_lake::error::{self, invalid};
 use firesteel_lake::{Properties, Result};
-use firesteel_sources::aws::AwsClient;
+use firesteel_sources::aws::{AwsClient, AwsIdentity, role_of_catalog};
 use firesteel_types::Condition;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, StatusCode};
@@ -69,7 +69,7 @@ impl RestClient {
         name: &str,
         uri: String,
         properties: Properties,
-        aws: impl FnOnce() -> Result<AwsClient>,
+        aws: impl FnOnce(&AwsIdentity) -> Result<AwsClient>,
     ) -> Result<Self> {
         if !url::Url::parse(&uri).is_ok_and(|url| ["http", "https"].contains(&url.scheme())) {
             return Err(invalid(format!(
@@ -87,9 +87,12 @@ impl RestClient {
                 .instead("`token`, OAuth2 with `credential`, or SigV4 with the keys of S3"));
         }
 
-        let aws = signs.then(aws).transpose()?;
-        let aws =
-            aws.map(|aws| AwsClient { region: property("rest.signing-region").unwrap_or(aws.region), ..aws });
+        let identity = AwsIdentity { role: role_of_catalog(&properties), profile: None };
+        let aws = signs.then(|| aws(&identity)).transpose()?;
+        let aws = aws.map(|aws| AwsClient {
+            region: property("rest.signing-region").or(property("client.region")),
+            ..aws
+        });
         Ok(Self { name: name.to_owned(), uri, properties: Arc::new(properties), aws })
     }
 
@@ -248,11 +251,18 @@ impl RestClient {
         }
         configured("namespace-separator").unwrap_or(SEPARATOR).clone_into(&mut session.separator);
 
-        // The region gets the weaker of its two names, so that a table's own wins by either.
-        for (key, name) in
-            [("s3.endpoint", "s3.endpoint"), ("s3.region", "s3.region"), ("client.region", "s3.region")]
-        {
-            session.store_properties.extend(configured(key).map(|value| (name.to_owned(), value.to_owned())));
+        let of_server =
+            ["overrides", "defaults"].into_iter().filter_map(|part| config.body[part].as_object());
+        for key in of_server.flat_map(|part| part.keys()).chain(self.properties.keys()) {
+            // The region gets the weaker of its two names, so that a table's own wins by either.
+            let name = if key == "client.region" { "s3.region" } else { key };
+            let is_of_store = ["s3.", "adls.", "gcs.", "client."].iter().any(|start| key.starts_with(start));
+            let is_overruled = key == "s3.region" && configured("client.region").is_some();
+            session.store_properties.extend(
+                configured(key)
+                    .filter(|_| is_of_store && !is_overruled)
+                    .map(|value| (name.to_owned(), value.to_owned())),
+            );
         }
         let prefix = configured("prefix");
         if let Some(prefix) =
@@ -263,7 +273,7 @@ impl RestClient {
         Ok(session)
     }
 
-    /// Where its configuration says that the keys are good which it hands out.
+    /// What its configuration and its settings say of the store.
     pub fn store_properties(&self) -> Properties {
         let sessions = SESSIONS.lock().unwrap_or_else(PoisonError::into_inner);
         sessions.get(&*self.properties).map(|session| session.store_properties.clone()).unwrap_or_default()

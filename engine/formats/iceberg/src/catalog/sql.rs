@@ -25,6 +25,7 @@ pub struct SqlCatalog {
     server: Server,
     warehouse: String,
     io: FileIO,
+    pub store: super::StoreProperties,
 }
 
 /// One transaction on the database.
@@ -69,7 +70,13 @@ impl SqlCatalog {
         warehouse: String,
         io: FileIO,
     ) -> Result<Self> {
-        Ok(Self { name: name.to_owned(), server: Server::new(name, uri, properties)?, warehouse, io })
+        Ok(Self {
+            name: name.to_owned(),
+            server: Server::new(name, uri, properties)?,
+            warehouse,
+            io,
+            store: super::StoreProperties::new(name, properties),
+        })
     }
 
     /// Runs `work` in one transaction. If it gives `None`, nothing is changed.
@@ -271,7 +278,7 @@ impl LakeCatalog for SqlCatalog {
                     }),
                     name,
                 );
-                super::free_location(&self.io, location).await?
+                super::free_location(&self.io, &self.store, location).await?
             }
         };
         let operations = TableOperations::Sql(self.clone(), Identifier::new(namespace, name));

@@ -30,8 +30,15 @@ pub fn install_keys(client: &RestClient, path: &str, answer: &Value) {
         body: Value::Null,
     };
     for prefix in elsewhere.chain(own.iter().copied()) {
-        let keys = client.store_properties().into_iter().chain(keys_for(prefix, answer)).collect();
-        match Grant::new(prefix, keys, request.clone()) {
+        let handed_out = keys_for(prefix, answer);
+        let mut keys = client.store_properties();
+        let mut request = request.clone();
+        match handed_out.keys().any(|name| vended::is_key(name)) {
+            true => keys.retain(|name, _| !is_part_of_key(name)),
+            false => request.protocol = Protocol::Settings,
+        }
+        keys.extend(handed_out);
+        match Grant::new(prefix, keys, request) {
             Some(grant) => _ = grant.install(),
             None => vended::withdraw(|grant| grant.prefix == prefix.trim_end_matches('/')),
         }
@@ -41,7 +48,9 @@ pub fn install_keys(client: &RestClient, path: &str, answer: &Value) {
 pub async fn renew_keys(grant: &Grant, account: &dyn AwsAccount) -> Result<Properties> {
     let KeyRequest { catalog, properties, path, .. } = &grant.request;
     let uri = properties.get("uri").map_or("", |uri| uri.trim().trim_end_matches('/')).to_owned();
-    let client = RestClient::new(catalog, uri, properties.clone(), || account.aws_client().map_err(storage))?;
+    let client = RestClient::new(catalog, uri, properties.clone(), |identity| {
+        account.aws_client(identity).map_err(storage)
+    })?;
 
     // A table that is being created cannot be loaded, and older servers have no endpoint for keys alone.
     let alone = client.call(Method::GET, &format!("{path}/credentials"), None, None).await.ok().flatten();
@@ -52,9 +61,13 @@ pub async fn renew_keys(grant: &Grant, account: &dyn AwsAccount) -> Result<Prope
         };
 
     let mut keys = grant.keys.clone();
-    keys.retain(|name, _| name.ends_with("endpoint") || name.ends_with("region"));
+    keys.retain(|name, _| !is_part_of_key(name));
     keys.extend(keys_for(&grant.prefix, &answer));
     Ok(keys)
+}
+
+fn is_part_of_key(name: &str) -> bool {
+    vended::is_key(name) || ["secret", "token", "expires-at"].iter().any(|part| name.contains(part))
 }
 
 fn credentials(answer: &Value) -> impl Iterator<Item = (&str, &Value)> {

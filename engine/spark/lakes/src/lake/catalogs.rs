@@ -94,7 +94,27 @@ pub fn open_catalog(
         *warehouse =
             hadoop::qualified(settings, warehouse.trim()).map_or_else(|| absolute(warehouse.trim()), Ok)?;
     }
+    check_login(name, &properties)?;
+    if let Some(warehouse) = properties.get("warehouse").filter(|_| is_path) {
+        firesteel_sources::vended::apply_settings(name, &properties, warehouse);
+    }
     format.catalog(name, properties, FileIO(Arc::clone(runtime)))
+}
+
+/// Requests must not be signed as somebody else than the settings name.
+fn check_login(catalog: &str, properties: &Properties) -> Result<(), Condition> {
+    let is_refused = |(key, class): &(&String, &String)| match key.as_str() {
+        "client.factory" => !class.trim().ends_with(".AssumeRoleAwsClientFactory"),
+        "client.credentials-provider" => !class.trim().ends_with(".DefaultCredentialsProvider"),
+        _ => false,
+    };
+    match properties.iter().find(is_refused) {
+        Some((key, _)) => Err(Condition::unsupported(format!("this class as {CATALOG}{catalog}.{key}"))
+            .instead(
+                "the application's own login, the catalog's s3.access-key-id, or client.assume-role.arn",
+            )),
+        None => Ok(()),
+    }
 }
 
 /// Those of one format, for the statements that any catalog has.
