@@ -176,6 +176,15 @@ def test_a_column_widened_to_decimal(t):
     assert t.sql("SELECT string(n) FROM $t WHERE n > 4.5") == [("5.00",)]
 
 
+@formats("delta")
+def test_a_table_with_protected_checkpoints_is_written(t):
+    t.create("AS SELECT 5 AS n")
+    features = {"minReaderVersion": 1, "minWriterVersion": 7, "writerFeatures": ["checkpointProtection"]}
+    t.commit_as_another_engine(protocol=features)
+    t.sql("INSERT INTO $t VALUES (6)")
+    assert t.sql() == [(5,), (6,)]
+
+
 @formats("paimon")
 def test_snapshots_expire(t):
     t.create("TBLPROPERTIES ('snapshot.num-retained.min' = 1, 'snapshot.num-retained.max' = 2) AS SELECT 0 AS id")

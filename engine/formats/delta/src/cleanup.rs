@@ -45,6 +45,11 @@ impl DeltaLog {
         let mut files: Vec<ObjectMeta> = listing.try_collect().await?;
         files.push(first);
         let Some(needed) = first_needed(&LogSegment::of(files.clone()), cutoff_ms) else { return Ok(()) };
+        // The versions before this one may need features that were dropped. They go all at once, or not at all.
+        let protected = properties::get(metadata, "delta.requireCheckpointProtectionBeforeVersion");
+        if protected.is_some_and(|version| version.parse().map_or(true, |version: u64| needed < version)) {
+            return Ok(());
+        }
         files.retain(|file| version_of(file) < Some(needed));
 
         // Replays begin at these. Once they are gone, nobody meets a gap among the others.
@@ -53,7 +58,9 @@ impl DeltaLog {
                 || file.location.filename().is_some_and(|name| name.contains(".checkpoint."))
         };
         let (starts, others): (Vec<_>, Vec<_>) = files.into_iter().partition(is_start);
-        for files in [starts, others] {
+        // With protected checkpoints the protocol asks for the commits to go first.
+        let order = if protected.is_some() { [others, starts] } else { [starts, others] };
+        for files in order {
             self.delete(files.into_iter().map(|file| file.location).collect()).await?;
         }
         Ok(())

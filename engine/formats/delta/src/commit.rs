@@ -29,14 +29,34 @@ pub async fn try_commit(table: &DeltaTable, commit: &PreparedCommit<'_>) -> Resu
         made.map_err(|error| DeltaError::storage(error.message))?;
     }
 
-    let mut own_timestamp = None;
-    if table.exists() && commit.definition.is_on(properties::IN_COMMIT_TIMESTAMPS) {
-        let before = in_commit_timestamp(&log.commit(table.snapshot.version).await?).unwrap_or(0);
-        own_timestamp = Some(now_ms().max(before.saturating_add(1)));
+    let mut own_timestamp = commit.definition.is_on(properties::IN_COMMIT_TIMESTAMPS).then(now_ms);
+    let had_own_times = properties::is_on(&table.snapshot.metadata, properties::IN_COMMIT_TIMESTAMPS);
+    if let Some(now) = own_timestamp.filter(|_| table.exists()) {
+        let before = match had_own_times {
+            true => in_commit_timestamp(&log.commit(table.snapshot.version).await?).unwrap_or(0),
+            false => log.written_ms(table.snapshot.version).await?,
+        };
+        own_timestamp = Some(now.max(before.saturating_add(1)));
     }
 
     let mut lines = Vec::new();
-    for action in actions(table, commit, own_timestamp)? {
+    for mut action in actions(table, commit, own_timestamp)? {
+        // Readers take the times of earlier versions from their files.
+        if let Some((metadata, since)) = action
+            .meta_data
+            .as_mut()
+            .map(std::sync::Arc::make_mut)
+            .zip(own_timestamp)
+            .filter(|_| table.exists() && !had_own_times)
+        {
+            let version = version_after(table.snapshot_id());
+            metadata
+                .configuration
+                .insert("delta.inCommitTimestampEnablementVersion".to_owned(), version.to_string());
+            metadata
+                .configuration
+                .insert("delta.inCommitTimestampEnablementTimestamp".to_owned(), since.to_string());
+        }
         serde_json::to_writer(&mut lines, &action).map_err(DeltaError::storage)?;
         lines.push(b'\n');
     }

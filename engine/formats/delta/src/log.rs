@@ -87,9 +87,13 @@ impl DeltaLog {
     pub fn at(io: &FileIO, location: &str) -> Result<Self, Condition> {
         let Location { store: url, path: root } = Location::parse(location)?;
         let store = io.0.object_store(&url);
-        let store =
-            store.map_err(|error| Condition::new("PATH_NOT_FOUND", "42K03", error.strip_backtrace()))?;
+        let store = store.map_err(|error| Condition::unopened_store(error.strip_backtrace()))?;
         Ok(Self { store, url, root })
+    }
+
+    /// When the store has got the file of this commit.
+    pub(crate) async fn written_ms(&self, version: u64) -> Result<i64> {
+        Ok(self.store.head(&self.commit_path(version)).await?.last_modified.timestamp_millis())
     }
 
     pub fn is_local(&self) -> bool {

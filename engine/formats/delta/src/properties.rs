@@ -10,7 +10,10 @@ pub const MAX_COLUMN_ID: &str = "delta.columnMapping.maxColumnId";
 pub const CONSTRAINTS: &str = "delta.constraints.";
 pub const TARGET_FILE_SIZE: &str = "delta.targetFileSize";
 pub(crate) const DELETION_VECTORS: &str = "delta.enableDeletionVectors";
-pub(crate) const IN_COMMIT_TIMESTAMPS: &str = "delta.enableInCommitTimestamps";
+pub(crate) const CHECKPOINT_POLICY: &str = "delta.checkpointPolicy";
+pub(crate) const TYPE_WIDENING: &str = "delta.enableTypeWidening";
+pub(crate) const VARIANT_SHREDDING: &str = "delta.enableVariantShredding";
+pub const IN_COMMIT_TIMESTAMPS: &str = "delta.enableInCommitTimestamps";
 pub(crate) const ROW_TRACKING: &str = "delta.enableRowTracking";
 pub(crate) const MIN_READER: &str = "delta.minReaderVersion";
 pub(crate) const MIN_WRITER: &str = "delta.minWriterVersion";
@@ -35,7 +38,27 @@ enum Kind {
 }
 
 /// Those that can be set. Those without a constant tune other writers, and are only kept.
-const SETTABLE: [(&str, Kind); 23] = [
+const SETTABLE: [(&str, Kind); 43] = [
+    (CHECKPOINT_POLICY, Kind::OneOf(&["classic", "v2"])),
+    (IN_COMMIT_TIMESTAMPS, Kind::Flag),
+    (MAX_COLUMN_ID, Kind::Number { least: 0 }),
+    (TYPE_WIDENING, Kind::Flag),
+    (VARIANT_SHREDDING, Kind::Flag),
+    ("delta.autoOptimize", Kind::Flag),
+    ("delta.checkpointRetentionDuration", Kind::Interval),
+    ("delta.compatibility.symlinkFormatManifest.enabled", Kind::OneOf(&["false"])),
+    ("delta.dataSkippingStringPrefixLength", Kind::Number { least: 0 }),
+    ("delta.dropFeatureTruncateHistory.retentionDuration", Kind::Interval),
+    ("delta.enableIcebergCompatV1", Kind::OneOf(&["false"])),
+    ("delta.enableIcebergCompatV2", Kind::OneOf(&["false"])),
+    ("delta.enableIcebergCompatV3", Kind::OneOf(&["false"])),
+    ("delta.parquet.compression.codec", Kind::Text),
+    ("delta.parquet.format.version", Kind::Text),
+    ("delta.rowTracking.materializedRowCommitVersionColumnName", Kind::Text),
+    ("delta.rowTracking.materializedRowIdColumnName", Kind::Text),
+    ("delta.sampleRetentionDuration", Kind::Interval),
+    ("delta.workloadBasedColumns.optimizerStatistics", Kind::Text),
+    ("delta.writePartitionColumnsToParquet", Kind::Flag),
     (ROW_TRACKING, Kind::Flag),
     (APPEND_ONLY, Kind::Flag),
     (CHANGE_DATA_FEED, Kind::Flag),
@@ -110,8 +133,11 @@ pub fn is_on(metadata: &Metadata, key: &str) -> bool {
 
 /// Carries over what the earlier commits rely on: no column id is given twice, and their timestamps keep their meaning.
 pub fn keep_lasting(old: &Metadata, new: &mut Metadata) {
+    let has_own_times = is_on(old, IN_COMMIT_TIMESTAMPS);
     let lasts = |key: &str| {
-        [MAX_COLUMN_ID, IN_COMMIT_TIMESTAMPS].contains(&key) || key.starts_with("delta.inCommitTimestamp")
+        key == MAX_COLUMN_ID
+            || key == IN_COMMIT_TIMESTAMPS && has_own_times
+            || key.starts_with("delta.inCommitTimestamp")
     };
     new.configuration.retain(|key, _| !lasts(key));
     new.configuration.extend(old.configuration.clone().into_iter().filter(|(key, _)| lasts(key)));

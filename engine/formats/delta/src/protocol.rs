@@ -34,9 +34,18 @@ const READABLE: [&str; 11] = [
     "variantType-preview",
 ];
 
+/// `DROP FEATURE` leaves it. It restricts only the cleanup of the log.
+pub(crate) const CHECKPOINT_PROTECTION: &str = "checkpointProtection";
+
 /// Supported for writing, beside the readable and the legacy ones.
-const WRITABLE: [&str; 5] =
-    ["allowColumnDefaults", "clustering", "domainMetadata", "inCommitTimestamp", "rowTracking"];
+const WRITABLE: [&str; 6] = [
+    "allowColumnDefaults",
+    CHECKPOINT_PROTECTION,
+    "clustering",
+    "domainMetadata",
+    "inCommitTimestamp",
+    "rowTracking",
+];
 
 impl Protocol {
     pub fn features(&self) -> BTreeSet<&str> {
@@ -92,6 +101,10 @@ fn required(metadata: &Metadata) -> BTreeSet<&'static str> {
         ("columnMapping", properties::column_mapping(metadata).is_some()),
         ("rowTracking", properties::is_on(metadata, properties::ROW_TRACKING)),
         ("deletionVectors", properties::is_on(metadata, properties::DELETION_VECTORS)),
+        ("inCommitTimestamp", properties::is_on(metadata, properties::IN_COMMIT_TIMESTAMPS)),
+        ("typeWidening", properties::is_on(metadata, properties::TYPE_WIDENING)),
+        ("v2Checkpoint", properties::get(metadata, properties::CHECKPOINT_POLICY) == Some("v2")),
+        ("variantShredding", properties::is_on(metadata, properties::VARIANT_SHREDDING)),
     ];
     let mut features =
         by_properties.into_iter().filter(|(_, is_used)| *is_used).map(|(name, _)| name).collect();

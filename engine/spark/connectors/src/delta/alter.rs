@@ -131,6 +131,10 @@ fn set_properties(metadata: &mut Metadata, change: &MetadataChange) -> Result<&'
     };
     let old = metadata.clone();
     change_properties(&change, &mut metadata.configuration, &mut metadata.description)?;
+    let has_own_times = |metadata: &Metadata| properties::is_on(metadata, properties::IN_COMMIT_TIMESTAMPS);
+    if has_own_times(&old) && !has_own_times(metadata) && operation.starts_with("SET") {
+        return Err(Condition::unsupported(format!("turning {} off", properties::IN_COMMIT_TIMESTAMPS)));
+    }
     properties::keep_lasting(&old, metadata);
     Ok(operation)
 }
