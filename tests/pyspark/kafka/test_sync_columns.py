@@ -1,6 +1,8 @@
 """A sync's columns follow its messages, and people are told what has not fitted."""
 
 import json
+import ssl
+import subprocess
 from datetime import date
 from decimal import Decimal
 
@@ -68,6 +70,25 @@ def test_shapes(name):
     assert "equals its source" in said and "values are not compared" in said
     spark.sql(f"DELETE FROM db.{name} WHERE n = 4")
     assert "1 missing (such as partition 0, offset 1)" in sql(f"VERIFY SYNC {name}", fails=True)
+
+
+def test_a_registry_with_a_token_and_a_private_authority(name, tmp_path):
+    request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes"
+    extensions = "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE"
+    subprocess.run(f"{request} -keyout ca.key -out ca.pem -subj /CN=ca".split(), cwd=tmp_path, check=True)
+    signed = f"{request} -keyout s.key -out s.pem -subj /CN=s -CA ca.pem -CAkey ca.key {extensions}"
+    subprocess.run(signed.split(), cwd=tmp_path, check=True)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(tmp_path / "s.pem", tmp_path / "s.key")
+
+    schema = {"type": "record", "name": "order", "fields": [{"name": "price", "type": "long"}]}
+    send(name, b"\0\0\0\0\x01\x28")
+    with serving("hunter2", {"/schemas/ids/1": {"schema": json.dumps(schema)}}, tls) as url:
+        options = {"bearer.auth.token": "hunter2", "ssl.truststore.certificates": (tmp_path / "ca.pem").read_text()}
+        listed = "".join(f", kafka.schema.registry.{key} '{value}'" for key, value in options.items())
+        sql(f"ALTER SOURCE {name} OPTIONS (schema.registry.url '{url}'{listed})")
+        assert "price" in submit("source", "sample", name)
+    assert "hunter2" not in page(f"/source/{name}") + page(f"/source/{name}/edit")
 
 
 def test_registry(name):

@@ -4,6 +4,7 @@
 
 use crate::error::{Result, invalid};
 use crate::key_store::{self, StorePasswords};
+use crate::msk::{self, MskLogin};
 use crate::oauth::{self, TokenSource};
 use firesteel_common::key_table::KeyTable;
 use firesteel_types::{Condition, Options};
@@ -136,7 +137,7 @@ impl ClientConfig {
         if given.get("bootstrap.servers").is_none_or(|servers| servers.trim().is_empty()) {
             return Err(invalid("Kafka needs the option kafka.bootstrap.servers, such as broker:9092"));
         }
-        oauth::accept_handler(&mut given);
+        let names_msk = oauth::accept_handlers(&mut given);
         let refusal = given.iter().find_map(|(name, value)| {
             KEYS.find("kafka", name)?.refusal(&format!("the option kafka.{name}"), value)
         });
@@ -166,9 +167,15 @@ impl ClientConfig {
             properties.get("security.protocol").map(|name| name.to_ascii_uppercase()).unwrap_or_default();
         let mut tokens = None;
         if protocol.starts_with("SASL_") {
-            let mechanism =
+            let mut mechanism =
                 given.remove("sasl.mechanism").map_or("GSSAPI".to_owned(), |name| name.to_ascii_uppercase());
             match mechanism.as_str() {
+                named if named == msk::MECHANISM || named == "OAUTHBEARER" && names_msk => {
+                    let jaas = given.remove("sasl.jaas.config").unwrap_or_default();
+                    let servers = properties.get("bootstrap.servers").map_or("", String::as_str);
+                    tokens = Some(TokenSource::Msk(MskLogin::new(servers, &jaas)));
+                    "OAUTHBEARER".clone_into(&mut mechanism);
+                }
                 "OAUTHBEARER" => tokens = Some(TokenSource::take(&mut given)?),
                 other => properties.extend(login(other, &mut given)?),
             }
@@ -230,8 +237,9 @@ fn allows_idempotence(given: &Options) -> bool {
 
 fn login(mechanism: &str, given: &mut Options) -> Result<[(String, String); 2]> {
     if !["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"].contains(&mechanism) {
-        return Err(Condition::unsupported(format!("the SASL mechanism {mechanism}"))
-            .instead("kafka.sasl.mechanism PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"));
+        return Err(Condition::unsupported(format!("the SASL mechanism {mechanism}")).instead(
+            "kafka.sasl.mechanism PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM",
+        ));
     }
     let jaas = given.remove("sasl.jaas.config").unwrap_or_default();
     let Some((user, password)) = jaas_option(&jaas, "username").zip(jaas_option(&jaas, "password")) else {

@@ -2,8 +2,8 @@
 
 use http::StatusCode;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
-use object_store::ClientOptions;
 use object_store::client::{HttpConnector, ReqwestConnector};
+use object_store::{Certificate, ClientOptions};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::error::Error;
@@ -28,28 +28,49 @@ pub fn is_url(text: &str) -> bool {
     uri.is_ok_and(|uri| matches!(uri.scheme_str(), Some("http" | "https"))) && url::Url::parse(text).is_ok()
 }
 
-/// A `POST` if there is a form. Fails for what may pass. They are rare, so each has a connection of its own.
-pub async fn call(
-    url: &str,
-    login: Option<&BasicLogin>,
-    form: Option<String>,
-) -> Result<(StatusCode, Value), Box<dyn Error + Send + Sync>> {
-    let mut request = http::Request::builder().uri(url);
-    if form.is_some() {
-        request = request.method("POST").header(CONTENT_TYPE, "application/x-www-form-urlencoded");
+impl BasicLogin {
+    pub fn authorization(&self) -> String {
+        format!(
+            "Basic {}",
+            data_encoding::BASE64.encode(format!("{}:{}", self.user, self.password).as_bytes())
+        )
     }
-    if let Some(BasicLogin { user, password }) = login {
-        request = request.header(
-            AUTHORIZATION,
-            format!("Basic {}", data_encoding::BASE64.encode(format!("{user}:{password}").as_bytes())),
-        );
-    }
+}
 
-    let client = ReqwestConnector::default()
-        .connect(&ClientOptions::new().with_allow_http(true).with_timeout(TIMEOUT))?;
-    let (head, body) = client.execute(request.body(form.unwrap_or_default().into())?).await?.into_parts();
-    if head.status.is_server_error() || head.status == StatusCode::TOO_MANY_REQUESTS {
-        return Err(head.status.to_string().into());
+/// How a server is asked.
+pub struct Server {
+    /// The header's value.
+    pub authorization: Option<String>,
+    /// In PEM. They are trusted beside the machine's.
+    pub authorities: Option<String>,
+}
+
+impl Server {
+    /// A `POST` if there is a form. Fails for what may pass. They are rare, so each has a connection of its own.
+    pub async fn call(
+        &self,
+        url: &str,
+        form: Option<String>,
+    ) -> Result<(StatusCode, Value), Box<dyn Error + Send + Sync>> {
+        let mut request = http::Request::builder().uri(url);
+        if form.is_some() {
+            request = request.method("POST").header(CONTENT_TYPE, "application/x-www-form-urlencoded");
+        }
+        if let Some(authorization) = &self.authorization {
+            request = request.header(AUTHORIZATION, authorization);
+        }
+
+        let mut options = ClientOptions::new().with_allow_http(true).with_timeout(TIMEOUT);
+        if let Some(pem) = &self.authorities {
+            options = Certificate::from_pem_bundle(pem.as_bytes())?
+                .into_iter()
+                .fold(options, ClientOptions::with_root_certificate);
+        }
+        let client = ReqwestConnector::default().connect(&options)?;
+        let (head, body) = client.execute(request.body(form.unwrap_or_default().into())?).await?.into_parts();
+        if head.status.is_server_error() || head.status == StatusCode::TOO_MANY_REQUESTS {
+            return Err(head.status.to_string().into());
+        }
+        Ok((head.status, serde_json::from_slice(&body.bytes().await?).unwrap_or_default()))
     }
-    Ok((head.status, serde_json::from_slice(&body.bytes().await?).unwrap_or_default()))
 }

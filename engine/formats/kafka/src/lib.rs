@@ -6,6 +6,7 @@ mod error;
 mod format;
 mod http_client;
 mod key_store;
+mod msk;
 mod oauth;
 pub mod offsets;
 mod options;

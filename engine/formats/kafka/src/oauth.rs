@@ -2,7 +2,8 @@
 
 use crate::config::jaas_option;
 use crate::error::{Result, invalid};
-use crate::http_client::{self, BasicLogin, encoded, is_url};
+use crate::http_client::{BasicLogin, Server, encoded, is_url};
+use crate::msk::{self, MskLogin};
 use data_encoding::BASE64URL_NOPAD;
 use firesteel_types::{Condition, Options};
 use rdkafka::client::OAuthToken;
@@ -16,17 +17,30 @@ const DEFAULT_LIFETIME_SECONDS: u64 = 3600;
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TokenSource {
     /// OAuth's grant `client_credentials`.
-    Endpoint { url: String, login: BasicLogin, scope: Option<String> },
+    Endpoint {
+        url: String,
+        login: BasicLogin,
+        scope: Option<String>,
+    },
     /// Kafka's default, for tests.
-    Unsecured { subject: String },
+    Unsecured {
+        subject: String,
+    },
+    Msk(MskLogin),
 }
 
-/// Removes the option if it names Kafka's own class, whose work is done here.
-pub fn accept_handler(given: &mut Options) {
+/// Removes the options that name Kafka's own class or MSK's, whose work is done here. Returns whether one was MSK's.
+pub fn accept_handlers(given: &mut Options) -> bool {
     let is_own = |class: &String| {
         class.contains("org.apache.kafka.") && class.trim().ends_with(".OAuthBearerLoginCallbackHandler")
     };
     given.retain(|name, class| name != HANDLER || !is_own(class));
+    given
+        .extract_if(.., |name, class| {
+            name.ends_with(".callback.handler.class") && class.contains(msk::PACKAGE)
+        })
+        .count()
+        > 0
 }
 
 impl TokenSource {
@@ -83,6 +97,11 @@ impl TokenSource {
                     None,
                 )
             }
+            Self::Msk(login) => {
+                let token = in_own_runtime(login.token())?
+                    .map_err(|error| format!("there is no login for MSK: {error}"))?;
+                (token, &String::from("iam"), Some(msk::LIFETIME.as_secs()))
+            }
             Self::Endpoint { url, login, scope } => {
                 let answer = request(url, login, scope.as_deref())?;
                 let token =
@@ -107,20 +126,17 @@ fn expiry(token: &str) -> Option<u64> {
 }
 
 /// In a thread of its own, since the caller's may be inside a runtime.
+fn in_own_runtime<T: Send>(work: impl Future<Output = T> + Send) -> Result<T, String> {
+    let run =
+        || Some(tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?.block_on(work));
+    let outcome = std::thread::scope(|threads| threads.spawn(run).join());
+    outcome.ok().flatten().ok_or_else(|| "the request for a token has failed".to_owned())
+}
+
 fn request(url: &str, login: &BasicLogin, scope: Option<&str>) -> Result<Value, String> {
     let scope = scope.map(|scope| format!("&scope={}", encoded(scope))).unwrap_or_default();
-    let call = || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        runtime.block_on(http_client::call(
-            url,
-            Some(login),
-            Some(format!("grant_type=client_credentials{scope}")),
-        ))
-    };
-
-    match std::thread::scope(|threads| threads.spawn(call).join())
-        .map_err(|_| "the request for a token has failed")?
-    {
+    let server = Server { authorization: Some(login.authorization()), authorities: None };
+    match in_own_runtime(server.call(url, Some(format!("grant_type=client_credentials{scope}"))))? {
         Ok((status, answer)) if status.is_success() => Ok(answer),
         Ok((status, _)) => Err(format!("the token endpoint answers {status}")),
         // By these words `error::permanent` takes it as retryable.

@@ -1,7 +1,8 @@
 //! A schema registry with Confluent's REST API.
 
 use crate::error::{Result, failure, invalid};
-use crate::http_client::{self, BasicLogin, encoded, is_url};
+use crate::http_client::{BasicLogin, Server, encoded, is_url};
+use crate::key_store::{self, StorePasswords};
 use firesteel_common::redacted;
 use firesteel_common::sync::REGISTRY_OPTIONS;
 use firesteel_types::{Condition, Options};
@@ -9,12 +10,15 @@ use http::StatusCode;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+/// Before Confluent's names. Masters of every release store a source's options that begin so.
+const PREFIX: &str = "kafka.schema.registry.";
 const SCHEMA_NOT_FOUND: u64 = 40403;
 const REFERENCES_MAX: usize = 1000;
 
 pub struct SchemaRegistry {
     url: String,
-    login: Option<BasicLogin>,
+    /// Wrong options fail only who asks.
+    server: Result<Server>,
     /// An id never gets another schema.
     cached: BTreeMap<u32, Vec<String>>,
 }
@@ -23,8 +27,25 @@ impl SchemaRegistry {
     /// Takes its own out of a source's options.
     pub fn take(options: &mut Options) -> Option<Self> {
         let [url, user, password] = REGISTRY_OPTIONS.map(|name| options.remove(name));
-        let login = user.map(|user| BasicLogin { user, password: password.unwrap_or_default() });
-        Some(Self { url: url?.trim().trim_end_matches('/').to_owned(), login, cached: BTreeMap::new() })
+        let login =
+            user.map(|user| BasicLogin { user, password: password.unwrap_or_default() }.authorization());
+        let mut take = |name: &str| options.remove(&format!("{PREFIX}{name}"));
+        let authorization =
+            take("bearer.auth.token").map(|token| format!("Bearer {}", token.trim())).or(login);
+
+        let password = take("ssl.truststore.password");
+        let of_file = take("ssl.truststore.location").map(|path| {
+            let unusable = |why: String| {
+                invalid(format!("the truststore {path} of the schema registry cannot be used: {why}"))
+            };
+            let bytes = std::fs::read(&path).map_err(|error| unusable(error.to_string()))?;
+            let content = key_store::read(&bytes, &StorePasswords { store: password.as_deref(), key: None });
+            Ok(content.map_err(|why| unusable(why.to_owned()))?.trusted)
+        });
+        let authorities = take("ssl.truststore.certificates").map(Ok).or(of_file).transpose();
+
+        let server = authorities.map(|authorities| Server { authorization, authorities });
+        Some(Self { url: url?.trim().trim_end_matches('/').to_owned(), server, cached: BTreeMap::new() })
     }
 
     /// Those that it has. Each comes after the schemas that it refers to.
@@ -77,7 +98,7 @@ impl SchemaRegistry {
                 redacted(&format!("the schema registry at {} {what}", self.url)),
             )
         };
-        match http_client::call(&format!("{}/{path}", self.url), self.login.as_ref(), None).await {
+        match self.server.as_ref().map_err(Clone::clone)?.call(&format!("{}/{path}", self.url), None).await {
             Ok((StatusCode::OK, found)) if found["schema"].is_string() => Ok(Some(found)),
             Ok((StatusCode::NOT_FOUND, error)) if error["error_code"] == SCHEMA_NOT_FOUND => Ok(None),
             Ok((status, _)) => Err(failed(
