@@ -1,10 +1,12 @@
 //! The life of a table that has an owner. `rights.rs` has who may run which statement.
 
 use firesteel_security::{OwnerRules, set_owners};
-use firesteel_tests::cluster::Cluster;
+use firesteel_tests::cluster::{Cluster, Run};
 use firesteel_tests::port::Port;
 use firesteel_tests::pyspark;
 use firesteel_tests::status::ask;
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
 
 struct Team(Cluster);
 
@@ -100,6 +102,38 @@ fn a_replacement_keeps_owner_and_grants_and_a_copy_has_its_own() {
     team.fails("ana", "GRANT SELECT ON t TO u", "INVALID_STATEMENT_OR_CLAUSE");
     assert_eq!(team.runs("ben", "SELECT * FROM t; DROP TABLE t"), "name\nx\n");
     assert!(!team.0.dir().join("warehouse/.dropped").exists());
+}
+
+#[test]
+fn others_list_a_table_that_was_overwritten_with_other_columns() {
+    let Some(team) = Team::start() else { return };
+    let script = "from pyspark.sql import SparkSession\n\
+        spark = SparkSession.builder.getOrCreate()\n\
+        spark.range(1).write.saveAsTable('t')\n\
+        spark.sql('SELECT 1.5 AS amount').write.saveAsTable('t', mode='overwrite')\n";
+    let job = team.0.script("job.py", script);
+    let run = team.0.run_as("ana", &["--deploy-mode=cluster", "--num-executors=1", job.to_str().unwrap()]);
+    assert_eq!(run.code, 0, "{}", run.stderr);
+
+    assert!(team.runs("ben", "SHOW TABLES").contains("default,t,"));
+}
+
+#[test]
+fn tables_that_grants_do_not_guard_are_told() {
+    let Some(team) = Team::start() else { return };
+    let create = |table: &str, flags: &[&str]| {
+        let mut command = team.0.submit(flags);
+        command.args(["--dialect=spark", "-e", &format!("CREATE TABLE {table} AS SELECT 1 AS id")]);
+        Run::of(team.0.equip(&mut command, "ana").current_dir(team.0.dir()).output().unwrap())
+    };
+    assert!(!create("guarded", &[]).stderr.contains("no grant guards it"));
+    assert_eq!(create("tried", &["--master=local"]).code, 0);
+    let told = create("unguarded", &[]).stderr;
+    assert!(told.contains("where no grant guards it"), "{told}");
+
+    std::fs::set_permissions(team.0.dir().join("warehouse"), Permissions::from_mode(0o777)).unwrap();
+    let told = team.0.run_as("ana", &["doctor"]).stdout;
+    assert!(told.contains("warn  grants"), "{told}");
 }
 
 #[test]

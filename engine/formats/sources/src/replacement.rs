@@ -60,6 +60,11 @@ pub(crate) fn is_announced(table: &TableMetadata) -> bool {
     table.properties.keys().any(|key| key.starts_with(ANNOUNCED))
 }
 
+/// Of a description as it is stored.
+pub(crate) fn is_announced_in(description: &[u8]) -> bool {
+    String::from_utf8_lossy(description).contains(ANNOUNCED)
+}
+
 /// The announced description for which these committed files were written, if there is one.
 pub(crate) fn committed(old: &TableMetadata, files: &[String]) -> Option<TableMetadata> {
     let has_files = |tag: &str| files.iter().any(|file| file.contains(tag));

@@ -31,6 +31,7 @@ use crate::catalog::{
     Catalog, CatalogError, DEFAULT_CATALOG, DEFAULT_DATABASE, DatabaseMetadata, FunctionMetadata, Notify,
     Result, TableKind, TableMetadata,
 };
+use crate::replacement;
 use async_trait::async_trait;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_common::warehouse::{DATABASE, TABLES};
@@ -328,7 +329,7 @@ impl Catalog for Warehouse {
         };
         let location = format!("{}/{}", directory.unwrap_or_default(), name.to_lowercase());
         self.first.storage.require_empty(&location).await?;
-        self.first.storage.delete_if_empty(&location).await;
+        self.first.storage.delete_if_unused(&location).await;
         Ok(location)
     }
 
@@ -357,7 +358,20 @@ impl Catalog for Warehouse {
                 }
                 written => written?,
             };
-        if is_created { Ok(()) } else { Err(CatalogError::TableExists(table.full_name())) }
+        if !is_created {
+            return Err(CatalogError::TableExists(table.full_name()));
+        }
+
+        if self.second.as_ref().is_some_and(|cluster| cluster.location != home.location) {
+            let unguarded = if self.guard.is_some() { ", where no grant guards it" } else { "" };
+            self.notify(format!(
+                "{} is created in {}{unguarded}, and not in the cluster's warehouse: the directory from which the application was \
+                 submitted has a warehouse of its own. Remove that, or submit from elsewhere",
+                table.full_name(),
+                home.location
+            ));
+        }
+        Ok(())
     }
 
     async fn alter_table(&self, old: &TableMetadata, new: &TableMetadata) -> Result<()> {
@@ -372,7 +386,9 @@ impl Catalog for Warehouse {
             guard.check_table(old, if is_same_table { Privilege::Modify } else { Privilege::Manage }).await?;
         }
 
-        if old != new && !root.write_table(new, Some(version)).await? {
+        // The stored description may only announce what `old` is.
+        let is_announced = replacement::is_announced_in(&version.bytes);
+        if (old != new || is_announced) && !root.write_table(new, Some(version)).await? {
             return Err(CatalogError::Conflict(old.full_name()));
         }
         match old.managed_location() {
