@@ -1,13 +1,17 @@
 """Two engines take turns on one metastore. On Glue, which moto plays, both are Firesteel."""
 
-import json
 import os
 import re
+import select
+import socket
+import socketserver
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import pytest
 from engines import rows
+from faulty_proxy import Proxy
 from pyspark.errors import PySparkException
 from pyspark.sql import functions as F
 from servers import metastore, reserved_port
@@ -127,30 +131,47 @@ def test_only_registered_partitions_have_rows(pair, spark, t, path):
     assert spark.read.parquet(f"{path}/t/p=1", f"{path}/elsewhere").count() == 2
 
 
-def test_partitions_of_a_dead_driver_are_registered(ours, spark, t, path):
-    ours(f"CREATE TABLE {t} (id BIGINT, p INT) USING parquet PARTITIONED BY (p) LOCATION '{path}'")
-    for n, directory in enumerate(["p=0", "p=1", "p=2", "P=3"]):
-        spark.range(n, n + 1).write.parquet(f"{path}/{directory}")
+@pytest.fixture
+def relay(hive_settings):
+    """A handler that passes on to the metastore. It loses the first answer to `lock`."""
+    port = int(hive_settings["spark.hadoop.hive.metastore.uris"].rpartition(":")[2])
 
-    # The write has committed its files in p=0. It has not come to p=1, whose files are older, and p=2 is not its own.
-    older = [re.sub("^hdfs://[^/]*/", "", file) for file in spark.read.parquet(f"{path}/p=1").inputFiles()]
-    partitions = [
-        {"values": ["0"], "old_files": []},
-        {"values": ["1"], "old_files": [*older, f"data/{t}/p=1/_SUCCESS"]},
-    ]
-    note = spark._jvm.org.apache.hadoop.fs.Path(f"{path}/.firesteel/unregistered-1")
-    file_system = note.getFileSystem(spark._jsc.hadoopConfiguration())
-    stream = file_system.create(note)
-    stream.write(
-        json.dumps({"written": {"secs_since_epoch": 0, "nanos_since_epoch": 0}, "partitions": partitions}).encode()
-    )
-    stream.close()
+    class Relay(socketserver.BaseRequestHandler):
+        has_lost = False
 
-    assert ours(f"SELECT * FROM {t}") == [[0, 0]]
-    ours(f"INSERT OVERWRITE {t} PARTITION (p = 3) VALUES (9)")
-    assert ours(f"SELECT * FROM {t}") == [[0, 0], [9, 3]]
-    assert spark.read.parquet(f"{path}/P=3").count() == 1
-    assert not file_system.exists(note.getParent())
+        def handle(self):
+            with socket.create_connection(("127.0.0.1", port)) as target:
+                other = {target: self.request, self.request: target}
+                while data := (end := select.select(list(other), [], [])[0][0]).recv(1 << 16):
+                    if end is target and b"\0\0\0\4lock" in data and not Relay.has_lost:
+                        Relay.has_lost = True
+                        return
+                    other[end].sendall(data)
+
+    return Relay
+
+
+def test_a_statement_waits_for_a_metastore_that_restarts(session, hive_settings, relay):
+    class StartsTheFirst(socketserver.BaseRequestHandler):
+        def handle(self):
+            first.server_activate()
+            threading.Thread(target=first.serve_forever, daemon=True).start()
+
+    first = socketserver.ThreadingTCPServer(("127.0.0.1", 0), relay, bind_and_activate=False)
+    first.daemon_threads = True
+    first.server_bind()
+    uris = f"thrift://127.0.0.1:{first.server_address[1]},thrift://{Proxy(StartsTheFirst, 0).address}"
+    assert ["default"] in rows(session(hive_settings | {"spark.hadoop.hive.metastore.uris": uris}), "SHOW DATABASES")
+
+
+def test_a_lock_whose_answer_is_lost_is_found(session, hive_settings, relay, t):
+    proxy = Proxy(relay, 0)
+    sql = partial(rows, session(hive_settings | {"spark.hadoop.hive.metastore.uris": f"thrift://{proxy.address}"}))
+    sql(f"CREATE TABLE ice.default.{t} USING iceberg AS SELECT 0 AS n")
+    for n in [1, 2]:
+        sql(f"INSERT INTO ice.default.{t} VALUES ({n})")
+    assert relay.has_lost
+    assert sql(f"SELECT * FROM ice.default.{t}") == [[0], [1], [2]]
 
 
 @pairs("ours theirs", "glue glue")

@@ -10,13 +10,13 @@ use firesteel_sources::catalog::{
     BUCKETS, Catalog, CatalogError, DEFAULT_CATALOG, DatabaseMetadata, FunctionMetadata, Properties,
     REGISTERED_PARTITIONS, Result, TableMetadata,
 };
-use firesteel_sources::partitions::{PartitionCatalog, partition_values};
+use firesteel_sources::partitions::{PartitionCatalog, PartitionFilter, partition_values};
 use firesteel_sources::warehouse::{
-    Storage, WarehouseSettings, normalized, overlap, refuse_secrets_of_database, refuse_secrets_of_table,
+    Storage, WarehouseSettings, normalized, refuse_secrets_of_database, refuse_secrets_of_table,
 };
 use std::sync::Arc;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct MetastoreCatalog {
     pub(crate) client: Arc<dyn MetastoreClient>,
     storage: Storage,
@@ -99,29 +99,6 @@ impl MetastoreCatalog {
 
     pub(crate) async fn delete_directory(&self, location: &str) -> Result<()> {
         self.storage.delete_directory(&deletable(location)?).await
-    }
-
-    /// As in Spark, the name may be free for a moment: `alter_table` keeps the partitions, and refuses most other types.
-    async fn replace(&self, old: &TableMetadata, stored: &Table, new: &TableMetadata) -> Result<()> {
-        self.validate(new)?;
-        let encoded = encode(new).map_err(|why| unsupported(&new.full_name(), why))?;
-        let is_alike = stored.partition_keys.is_empty()
-            && decode(&encoded).kind == old.kind
-            && encoded.storage_descriptor.columns == stored.storage_descriptor.columns;
-        if is_alike && self.client.alter_table(stored, &encoded).await.is_ok() {
-            return Ok(());
-        }
-
-        let left = old
-            .managed_location()
-            .filter(|left| new.files().is_none_or(|files| !overlap(left, &files.location)));
-
-        self.client.drop_table(stored, false).await?;
-        self.create_table(new).await?;
-        match left {
-            Some(left) => self.delete_directory(left).await,
-            None => Ok(()),
-        }
     }
 }
 
@@ -232,7 +209,7 @@ impl Catalog for MetastoreCatalog {
     async fn new_location(&self, database: &str, name: &str) -> Result<String> {
         let location = self.table_location(database, name).await?;
         self.storage.require_empty(&normalized(&location)).await?;
-        self.storage.delete_if_empty(&normalized(&location)).await;
+        self.storage.delete_if_unused(&normalized(&location)).await;
         Ok(location)
     }
 
@@ -269,8 +246,22 @@ impl Catalog for MetastoreCatalog {
         let new = encode(table).map_err(|why| unsupported(&table.full_name(), why))?;
         let mut created = self.client.create_table(&new).await;
 
-        // A name or a type may be too long for the metastore's database.
-        if created.is_err()
+        // A name or a type may be too long for the metastore's database. Other engines would see no columns, so no other error leads here.
+        let is_too_long = |why: &str| {
+            let why = why.to_lowercase();
+            [
+                "length",
+                "too long",
+                "truncat",
+                "invalid",
+                "validation",
+                "put request failed",
+                "add request failed",
+            ]
+            .iter()
+            .any(|sign| why.contains(sign))
+        };
+        if matches!(&created, Err(MetastoreError::Refused(why) | MetastoreError::Failed(why)) if is_too_long(why))
             && matches!(self.client.table(&new.database_name, &new.name).await, Ok(None))
             && let Some(hidden) = hidden_from_hive(new)
         {
@@ -296,7 +287,7 @@ impl Catalog for MetastoreCatalog {
             .zip(new.files())
             .is_some_and(|(before, after)| old.created != new.created || before.format != after.format)
         {
-            return self.replace(old, &stored, new).await;
+            return self.replace_entry(Some(old), new, &[]).await?.finish().await;
         }
 
         if new.properties.get("EXTERNAL").is_some_and(|value| !value.eq_ignore_ascii_case("true")) {
@@ -351,7 +342,7 @@ impl Catalog for MetastoreCatalog {
         let emptied = match partition {
             Some(name) => vec![partition_values(name)],
             None if table.properties.contains_key(REGISTERED_PARTITIONS) => {
-                self.list_partitions(table).await?
+                self.list_partitions(table, &PartitionFilter::ALL).await?
             }
             None => Vec::new(),
         };
@@ -368,7 +359,10 @@ impl Catalog for MetastoreCatalog {
             self.storage.delete_files(&directory, &self.storage.files(&directory).await?).await?;
 
             // In a store the last file takes its directory along, and Hive's readers fail without one.
-            if !directory.starts_with('/') && !directory.starts_with("hdfs:") {
+            if !directory.starts_with('/')
+                && !directory.starts_with("hdfs:")
+                && !directory.starts_with("viewfs:")
+            {
                 self.storage.write(&format!("{directory}/_SUCCESS"), Default::default(), None).await?;
             }
         }

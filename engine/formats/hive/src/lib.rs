@@ -6,9 +6,11 @@ mod glue;
 mod mapping;
 pub mod model;
 mod partitions;
+mod replacement;
 mod thrift_client;
 
 pub use catalog::MetastoreCatalog;
 pub use client::{MetastoreClient, MetastoreConfig, MetastoreError};
+pub use glue::glue_expression;
 pub use mapping::{avro_schema, hive_column, with_scheme};
 pub use thrift_client::ThriftClient;

@@ -3,9 +3,12 @@
 use crate::catalog::{MetastoreCatalog, unsupported};
 use crate::mapping::{hive_format, is_statistic, with_scheme};
 use crate::model::{Partition, StorageDescriptor, Table};
+use crate::replacement::Replacement;
 use async_trait::async_trait;
 use firesteel_sources::catalog::{HIVE_SERDE, Properties, Result, TableMetadata};
-use firesteel_sources::partitions::{CatalogPartition, PartitionCatalog, PartitionValues};
+use firesteel_sources::partitions::{
+    CatalogPartition, PartitionCatalog, PartitionFilter, PartitionValues, ReplacedEntry,
+};
 
 /// Returns whether there were any.
 fn take_statistics(parameters: &mut Properties) -> bool {
@@ -32,27 +35,8 @@ fn decode(table: &TableMetadata, stored: &Table, partition: Partition) -> Result
     Ok(CatalogPartition { values, location, own_format: format.filter(is_own) })
 }
 
-#[async_trait]
-impl PartitionCatalog for MetastoreCatalog {
-    async fn list_partitions(&self, table: &TableMetadata) -> Result<Vec<PartitionValues>> {
-        let mut all = self.client.partition_values(&self.stored(table).await?).await?;
-        all.sort_unstable();
-        all.dedup();
-        Ok(all)
-    }
-
-    async fn load_partitions(
-        &self,
-        table: &TableMetadata,
-        wanted: &[PartitionValues],
-    ) -> Result<Vec<CatalogPartition>> {
-        let stored = self.stored(table).await?;
-        let found = self.client.partitions(&stored, wanted).await?;
-        found.into_iter().map(|partition| decode(table, &stored, partition)).collect()
-    }
-
-    async fn add_partitions(&self, table: &TableMetadata, new: &[CatalogPartition]) -> Result<()> {
-        let stored = self.stored(table).await?;
+impl MetastoreCatalog {
+    pub(crate) async fn add_partitions_to(&self, stored: &Table, new: &[CatalogPartition]) -> Result<()> {
         let encode = |new: &CatalogPartition| Partition {
             values: new.values.clone(),
             database_name: stored.database_name.clone(),
@@ -63,7 +47,50 @@ impl PartitionCatalog for MetastoreCatalog {
             },
             ..Partition::default()
         };
-        Ok(self.client.add_partitions(&stored, &Vec::from_iter(new.iter().map(encode))).await?)
+        Ok(self.client.add_partitions(stored, &Vec::from_iter(new.iter().map(encode))).await?)
+    }
+}
+
+#[async_trait]
+impl PartitionCatalog for MetastoreCatalog {
+    async fn replace_entry(
+        &self,
+        old: Option<&TableMetadata>,
+        new: &TableMetadata,
+        partitions: &[CatalogPartition],
+    ) -> Result<Box<dyn ReplacedEntry>> {
+        Ok(Box::new(Replacement::of(self, old, new, partitions).await?))
+    }
+
+    async fn list_partitions(
+        &self,
+        table: &TableMetadata,
+        filter: &PartitionFilter,
+    ) -> Result<Vec<PartitionValues>> {
+        let mut all = self.client.partition_values(&self.stored(table).await?, filter).await?;
+        all.sort_unstable();
+        all.dedup();
+        Ok(all)
+    }
+
+    async fn load_partitions(
+        &self,
+        table: &TableMetadata,
+        wanted: &[PartitionValues],
+    ) -> Result<Vec<CatalogPartition>> {
+        if wanted.is_empty() {
+            return Ok(Vec::new());
+        }
+        let stored = self.stored(table).await?;
+        let found = self.client.partitions(&stored, wanted).await?;
+        found.into_iter().map(|partition| decode(table, &stored, partition)).collect()
+    }
+
+    async fn add_partitions(&self, table: &TableMetadata, new: &[CatalogPartition]) -> Result<()> {
+        if new.is_empty() {
+            return Ok(());
+        }
+        self.add_partitions_to(&self.stored(table).await?, new).await
     }
 
     async fn set_partition_location(
@@ -86,14 +113,18 @@ impl PartitionCatalog for MetastoreCatalog {
         dropped: &[PartitionValues],
         deletes_files: bool,
     ) -> Result<()> {
+        if dropped.is_empty() {
+            return Ok(());
+        }
         let stored = self.stored(table).await?;
         let is_ours_to_delete =
             deletes_files && table.managed_location().is_some() && !self.client.manages_files();
-        for partition in self.client.partitions(&stored, dropped).await? {
-            self.client.drop_partition(&stored, &partition.values, deletes_files).await?;
-            if let Some(location) = partition.storage_descriptor.location.filter(|_| is_ours_to_delete) {
-                self.delete_directory(&location).await?;
-            }
+        let with_files =
+            self.client.partitions(&stored, if is_ours_to_delete { dropped } else { &[] }).await?;
+
+        self.client.drop_partitions(&stored, dropped, deletes_files).await?;
+        for location in with_files.into_iter().filter_map(|partition| partition.storage_descriptor.location) {
+            self.delete_directory(&location).await?;
         }
         Ok(())
     }

@@ -100,7 +100,15 @@ impl Table {
         let name =
             |(at, partition)| format!("{partition}/part-{at}-{id}.csv").trim_start_matches('/').to_owned();
         let files = partitions.iter().enumerate().map(name).collect();
-        let write = DirectoryWrite { id, overwrite, if_exists, success_marker: true, has_exact_names: false };
+        let write = DirectoryWrite {
+            id,
+            overwrite,
+            if_exists,
+            success_marker: true,
+            has_exact_names: false,
+            names_outermost: true,
+            relocated: Default::default(),
+        };
         let target = DirectoryTarget { store: self.url.clone(), path: self.path.clone(), write };
         Write { store: Arc::clone(&self.store), directory: Directory::for_target(&target).unwrap(), files }
     }

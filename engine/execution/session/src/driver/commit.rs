@@ -8,14 +8,14 @@ use crate::driver::writes::OpenWrite;
 use crate::error::RunError;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_runtime::error_text::friendly;
-use firesteel_sources::write::{Cleanup, CommitCheck, CommitMessage, Committer, WriteRun};
+use firesteel_sources::write::{CatalogChange, Cleanup, CommitMessage, Committer, WriteRun};
 use std::sync::Arc;
 
 /// The write of one run; all steps do nothing for a query that only reads. Dropped before its commit, it is aborted in the background.
 pub(super) struct RunCommit<'a> {
     board: &'a ProgressBoard,
     directories: OpenWrite<'a>,
-    check: Option<Arc<dyn CommitCheck>>,
+    change: Option<Arc<dyn CatalogChange>>,
     /// Of a format that commits by itself.
     committer: Option<(Arc<dyn Committer>, WriteRun, Cleanup)>,
     runtime: Arc<RuntimeEnv>,
@@ -37,8 +37,8 @@ impl<'a> RunCommit<'a> {
         let committer = run.write.as_ref().and_then(|(protocol, run)| {
             Some((Arc::clone(protocol.committer()?), run.clone(), Cleanup::new(protocol, run, &runtime)))
         });
-        let check = run.write.as_ref().and_then(|(protocol, _)| protocol.check().cloned());
-        let write = Self { board: &cluster.board, directories, check, committer, runtime };
+        let change = run.write.as_ref().and_then(|(protocol, _)| protocol.catalog_change().cloned());
+        let write = Self { board: &cluster.board, directories, change, committer, runtime };
         if let Some((committer, run, _)) = &write.committer
             && let Err(error) = committer.begin(run, &write.runtime).await
         {
@@ -50,14 +50,7 @@ impl<'a> RunCommit<'a> {
 
     /// Shows readers what the attempts behind these messages have written.
     pub async fn commit(self, job: u32, messages: &[CommitMessage]) -> Result<(), RunError> {
-        if let Some(check) = &self.check
-            && let Err(error) = check.before_commit(messages).await
-        {
-            self.abort().await;
-            return Err(RunError::Commit(friendly(&error)));
-        }
-
-        let mut committed = self.directories.commit(CommitMessage::attempts(messages).as_deref()).await;
+        let mut committed = self.directories.commit(messages, self.change.as_ref()).await;
         if let Some((committer, run, mut cleanup)) = self.committer {
             cleanup.dismiss();
             let commit = committer.commit(&run, messages, &self.runtime);

@@ -7,6 +7,7 @@ use crate::driver::metering::lag::FILE_WAIT_MAX;
 use crate::driver::reach::Reach;
 use crate::error::RunError;
 use datafusion::common::runtime::SpawnedTask;
+use datafusion::error::DataFusionError;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion_distributed::grpc::BoxCloneSyncChannel;
 use firesteel_common::exclusion::ExclusionReason;
@@ -15,6 +16,7 @@ use firesteel_proto::v1::tasks_client::TasksClient;
 use firesteel_runtime::transport::ApplicationChannels;
 use firesteel_sources::codec::to_json;
 use firesteel_sources::directory::{self, Directory};
+use firesteel_sources::write::{CatalogChange, CommitMessage, DiskCommit, commit_with_catalog};
 use futures::future::join_all;
 use std::error::Error;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -109,12 +111,31 @@ impl OpenWrite<'_> {
         prepared
     }
 
-    /// With `attempts`, only their files count.
-    pub async fn commit(self, attempts: Option<&[String]>) -> Result<(), RunError> {
+    /// Only the files of the attempts behind these messages count.
+    pub async fn commit(
+        self,
+        messages: &[CommitMessage],
+        change: Option<&Arc<dyn CatalogChange>>,
+    ) -> Result<(), RunError> {
         let Some(directory) = &self.directory else { return Ok(()) };
-        let committed = match directory.is_local() {
-            true => self.writes.executors.commit(directory, attempts).await,
-            false => directory::commit(&self.runtime, directory, attempts).await.map_err(RunError::from),
+        let attempts = CommitMessage::attempts(messages);
+        let attempts = attempts.as_deref();
+        let executors = &self.writes.executors;
+
+        let committed = match change {
+            Some(change) => {
+                let on_disk: &DiskCommit<'_> = &move |directory| {
+                    Box::pin(async move {
+                        let committed = executors.commit(&directory, attempts).await;
+                        committed.map_err(|error| DataFusionError::Execution(error.to_string()))
+                    })
+                };
+                commit_with_catalog(&self.runtime, directory, messages, change, Some(on_disk))
+                    .await
+                    .map_err(RunError::from)
+            }
+            None if directory.is_local() => executors.commit(directory, attempts).await,
+            None => directory::commit(&self.runtime, directory, attempts).await.map_err(RunError::from),
         };
         self.writes.finish(&self.runtime, directory).await;
         committed

@@ -136,6 +136,18 @@ pub enum CommitError {
 const IO_ERROR: &str = "58030";
 
 impl CommitError {
+    /// Whether an error with this text has left the old table. An executor that commits on a disk sends no more than the text.
+    pub fn has_changed_nothing(text: &str) -> bool {
+        [
+            "the table is unchanged",
+            "this one changed nothing",
+            "none of its rows are in the table",
+            "nothing can be written to",
+        ]
+        .iter()
+        .any(|words| text.contains(words))
+    }
+
     pub fn sqlstate(&self) -> &'static str {
         match self {
             Self::Exists { .. } => "42K04",

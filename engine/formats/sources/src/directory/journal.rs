@@ -1,7 +1,7 @@
 //! What a commit changes in its target, and whether it counts. Pure. Paths are relative to the target, which may be copied or renamed.
 
 use super::error::StorageError;
-use super::layout::{IF_EMPTY, SUCCESS, ancestors, parent};
+use super::layout::{IF_EMPTY, SUCCESS, ancestors, file_name, join, parent};
 use super::{DirectoryWrite, OverwriteScope};
 use crate::files::hive;
 use serde::{Deserialize, Serialize};
@@ -84,9 +84,30 @@ pub fn additions<'a>(
     Ok(adds)
 }
 
+/// The additions of a write that has [relocated](DirectoryWrite::relocated) partitions.
+pub fn relocate(
+    adds: BTreeMap<String, String>,
+    write: &DirectoryWrite,
+) -> Result<BTreeMap<String, String>, StorageError> {
+    let mut relocated = BTreeMap::new();
+    for (to, from) in adds {
+        let to = match write.relocated.get(parent(&to)) {
+            None => to,
+            Some(Some(directory)) => join(directory, file_name(&to)),
+            Some(None) => continue,
+        };
+        if relocated.insert(to.clone(), from).is_some() {
+            return Err(StorageError::NameTaken { path: to });
+        }
+    }
+    Ok(relocated)
+}
+
 /// Which of the existing files a write replaces. Partitions are compared by value.
 pub struct Overwritten {
     scope: Scope,
+    /// The locations of relocated partitions.
+    own_locations: BTreeSet<String>,
     /// What the names of directories are compared by.
     spelling: fn(&str) -> String,
 }
@@ -104,11 +125,16 @@ impl Overwritten {
             OverwriteScope::Within(names) => Scope::Within(names.iter().map(|name| spelling(name)).collect()),
             OverwriteScope::Partitions => Scope::Below(adds.keys().map(|to| spelling(parent(to))).collect()),
         };
-        Self { scope, spelling }
+        let own_locations =
+            write.relocated.values().flatten().filter(|_| write.overwrite != OverwriteScope::Nothing);
+        Self { scope, own_locations: own_locations.cloned().collect(), spelling }
     }
 
     /// Whether everything in this directory is replaced.
     pub fn covers(&self, directory: &str) -> bool {
+        if ancestors(directory).any(|above| self.own_locations.contains(above)) {
+            return true;
+        }
         let directory = (self.spelling)(directory);
         match &self.scope {
             Scope::Within(wanted) => {

@@ -8,7 +8,6 @@
 //!                         journal            the files that it adds and removes
 //!                         decision           commit or abort; created once
 //!                         committed|aborted  the decision has been carried out
-//! .firesteel/unregistered-RANDOM             not of this protocol: new partitions that a metastore has yet to learn of
 //! ```
 
 use super::storage::Entry;

@@ -10,8 +10,9 @@ use super::layout::{
 };
 use super::protocol::Timing;
 use super::record::{WriteRecord, list_writes};
-use super::storage::{Created, Entry, Result};
+use super::storage::{AT_ONCE, Created, Entry, Result};
 use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,7 +22,7 @@ use std::time::{Duration, Instant};
 const CLOCK_STEP: Duration = Duration::from_secs(1);
 
 pub enum Acquired {
-    /// With the files in the target, if they were asked for.
+    /// With the files in the listed directories.
     Locked(Vec<Entry>),
     /// Another process has written this write's journal or decision.
     Superseded,
@@ -68,13 +69,13 @@ impl<'a> CommitLock<'a> {
         Ok(announcement)
     }
 
-    /// Writes to `partitions` of the target, and to tables that it is a partition of, exclude this one too. With `lists_target`, so do
-    /// all writes below it.
+    /// Writes to `partitions` of the target, and to tables that it is a partition of, exclude this one too. So do all writes below the
+    /// `listed` directories.
     pub async fn acquire(
         &self,
         mut announced: Option<String>,
         partitions: Vec<String>,
-        lists_target: bool,
+        listed: &[String],
     ) -> Result<Acquired> {
         let WriteRecord { storage, target, .. } = self.own;
         let mut related: BTreeSet<String> =
@@ -92,7 +93,7 @@ impl<'a> CommitLock<'a> {
             }
             if self.holders(&writes).next().is_none() {
                 self.delete_late_files(&writes).await?;
-                let mut files = if lists_target { storage.list(target).await? } else { Vec::new() };
+                let mut files = self.list(listed).await?;
                 // Writes to the target itself that have announced themselves since will withdraw.
                 writes.extend(WriteState::all_in(&files).into_iter().filter(|write| write.target != target));
                 if self.holders(&writes).next().is_none() {
@@ -102,7 +103,7 @@ impl<'a> CommitLock<'a> {
                             && file.path.strip_prefix(target).is_some_and(|below| below.contains('='))
                     });
                     if has_partitions && storage.is_object_store() {
-                        files = storage.list(target).await?;
+                        files = self.list(listed).await?;
                     }
                     files.retain(|file| !is_control(&file.path));
                     return Ok(Acquired::Locked(files));
@@ -116,6 +117,11 @@ impl<'a> CommitLock<'a> {
             waited?;
         }
         Ok(Acquired::Superseded)
+    }
+
+    async fn list(&self, directories: &[String]) -> Result<Vec<Entry>> {
+        let listings = Vec::from_iter(directories.iter().map(|directory| self.own.storage.list(directory)));
+        futures::stream::iter(listings).buffered(AT_ONCE).try_concat().await
     }
 
     fn holders<'w>(&self, writes: &'w [WriteState]) -> impl Iterator<Item = &'w WriteState> {

@@ -12,15 +12,19 @@ mod lock;
 mod protocol;
 mod reader;
 mod record;
+mod relocation;
+mod scope;
 mod storage;
 mod uploads;
 
 pub use disk::{DiskStorage, is_made_by_unfinished_write};
 pub use error::{CommitError, StorageError, WRITABLE};
 pub use layout::{CONTROL_DIRECTORY, IF_EMPTY};
-pub use protocol::{DirectoryCommitter, Timing};
+pub use protocol::{DirectoryCommitter, LastStep, Timing, Vote};
 pub(crate) use reader::committed_files_below;
 pub use reader::{committed_files, exists};
+pub(crate) use relocation::may_have_committed;
+pub use relocation::{OwnLocation, Relocation};
 pub use storage::{Created, Entry, ObjectStorage, SourceSize, Storage};
 pub use uploads::{GuardedUpload, abort_dropped_uploads, abort_uploads_below};
 
@@ -32,6 +36,7 @@ use futures::future::BoxFuture;
 use layout::WriteName;
 use object_store::path::Path;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A directory that a query writes.
@@ -54,6 +59,13 @@ pub struct DirectoryWrite {
     /// Whether `P=1` is another partition than `p=1`, as it is where a catalog has the directory of each.
     #[serde(default)]
     pub has_exact_names: bool,
+    /// Whether the names of [`OverwriteScope::Within`] are those of the outermost partition columns, in their order.
+    #[serde(default)]
+    pub names_outermost: bool,
+    /// Partitions that have a location of their own, by the directories in which their files are staged. `None` is a location outside
+    /// of the target, whose files another commit takes.
+    #[serde(default)]
+    pub relocated: BTreeMap<String, Option<String>>,
 }
 
 /// Which files of earlier writes a commit deletes.
@@ -194,6 +206,16 @@ pub fn commit<'a>(
     attempts: Option<&'a [String]>,
 ) -> BoxFuture<'a, Result<()>> {
     Box::pin(async move { Ok(committer(runtime, directory)?.commit(attempts).await?) })
+}
+
+/// See [`DirectoryCommitter::commit_with`].
+pub async fn commit_with(
+    runtime: &RuntimeEnv,
+    directory: &Directory,
+    attempts: Option<&[String]>,
+    step: LastStep<'_>,
+) -> Result<()> {
+    Ok(committer(runtime, directory)?.commit_with(attempts, step).await?)
 }
 
 /// Ends a write, committed or not, and deletes its own files. What cannot be deleted is logged: a later write deletes it.

@@ -1,18 +1,19 @@
 //! The steps of one write: prepare, commit, abandon.
 
 use super::error::{CommitError, StorageError};
-use super::journal::{Decision, Journal, Overwritten, additions, directories_of};
+use super::journal::{Decision, Journal, Overwritten, additions, directories_of, relocate};
 use super::layout::{
     ABORTED, COMMITTED, CONTROL_DIRECTORY, DECISION, JOURNAL, MARKER, STAGING, SUCCESS, WRITES, WriteName,
-    WriteState, control_path, file_name, is_control, join, parent, split_record_path,
+    WriteState, ancestors, control_path, file_name, is_control, join, parent, split_record_path,
 };
 use super::lock::{self, Acquired, CommitLock};
 use super::record::WriteRecord;
+use super::scope::listed_directories;
 use super::storage::{AT_ONCE, Entry, Result, Storage, is_file};
 use super::{Directory, DirectoryWrite, IfExists, OverwriteScope};
 use bytes::Bytes;
 use futures::StreamExt;
-use futures::future::OptionFuture;
+use futures::future::{BoxFuture, OptionFuture};
 use futures::stream::FuturesUnordered;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -44,6 +45,19 @@ impl Default for Timing {
     }
 }
 
+/// What has to succeed together with a commit, such as a change in a catalog. It runs under the lock, when the new files are in their
+/// places and the old ones are still there.
+pub type LastStep<'a> = BoxFuture<'a, Vote>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Vote {
+    Abort,
+    /// The step can be undone, should the commit fail all the same.
+    Commit,
+    /// It cannot.
+    Insist,
+}
+
 /// One write to a directory.
 pub struct DirectoryCommitter {
     storage: Arc<dyn Storage>,
@@ -54,6 +68,7 @@ pub struct DirectoryCommitter {
 /// How far a commit came before its decision.
 struct Progress {
     wanted: Decision,
+    insists: bool,
     error: Option<StorageError>,
     deleted_success_marker: bool,
     /// Whether a file may still arrive in the target.
@@ -175,7 +190,16 @@ impl DirectoryCommitter {
     ///
     /// On a disk it may be repeated, also while another process is still at it; all get the same outcome.
     pub async fn commit(&self, attempts: Option<&[String]>) -> Result<(), CommitError> {
-        let (outcome, lost_success_marker) = self.commit_once(attempts).await;
+        self.commit_with(attempts, Box::pin(async { Vote::Commit })).await
+    }
+
+    /// As [`Self::commit`], but only once, and only if the step agrees.
+    pub async fn commit_with(
+        &self,
+        attempts: Option<&[String]>,
+        step: LastStep<'_>,
+    ) -> Result<(), CommitError> {
+        let (outcome, lost_success_marker) = self.commit_once(attempts, Some(step)).await;
         if lost_success_marker && let Err(error) = self.restore_success_marker().await {
             tracing::warn!("{}/{SUCCESS} could not be restored: {error}", self.directory.shown());
         }
@@ -183,11 +207,16 @@ impl DirectoryCommitter {
     }
 
     /// Also returns whether it may have deleted the `_SUCCESS` of a later commit.
-    async fn commit_once(&self, attempts: Option<&[String]>) -> (Result<(), CommitError>, bool) {
+    async fn commit_once(
+        &self,
+        attempts: Option<&[String]>,
+        step: Option<LastStep<'_>>,
+    ) -> (Result<(), CommitError>, bool) {
         let lock = CommitLock::new(self.record(), &self.write().id, self.timing);
         let steps = async {
             let mut progress = Progress {
                 wanted: Decision::Abort,
+                insists: false,
                 error: None,
                 deleted_success_marker: false,
                 has_unanswered_copy: false,
@@ -195,6 +224,12 @@ impl DirectoryCommitter {
             match self.apply(&lock, attempts, &mut progress).await {
                 Ok(wanted) => progress.wanted = wanted,
                 Err(error) => progress.error = Some(error),
+            }
+            if let Some(step) = step.filter(|_| progress.wanted == Decision::Commit) {
+                match step.await {
+                    Vote::Abort => progress.wanted = Decision::Abort,
+                    vote => progress.insists = vote == Vote::Insist,
+                }
             }
             self.conclude(progress).await
         };
@@ -272,14 +307,20 @@ impl DirectoryCommitter {
         }
 
         let adds = additions(staged.iter().map(|file| relative(&staging, &file.path)), attempts)?;
+        let adds = relocate(adds, write)?;
         self.storage.sync(adds.values().map(|from| join(&staging, from)).collect()).await?;
 
-        let lists_target = write.overwrite != OverwriteScope::Nothing || write.if_exists != IfExists::Write;
-        let partitions = match lists_target {
-            true => Vec::new(),
-            false => record.in_target(directories_of(adds.keys().map(String::as_str))),
-        };
-        let Acquired::Locked(existing) = lock.acquire(announced, partitions, lists_target).await? else {
+        let listed = listed_directories(self.storage.as_ref(), self.target(), write, &adds).await?;
+        let lists_target = listed.contains("");
+        let mut partitions = directories_of(adds.keys().map(String::as_str));
+        partitions.extend(listed.iter().flat_map(|directory| ancestors(directory)));
+        // A listing shows the writes to all that it lists.
+        partitions.retain(|directory| !ancestors(directory).any(|above| listed.contains(above)));
+
+        let listed = record.in_target(listed.iter().map(String::as_str));
+        let Acquired::Locked(existing) =
+            lock.acquire(announced, record.in_target(partitions), &listed).await?
+        else {
             return Ok(Planned::Superseded);
         };
         if let Some(file) = existing.last().filter(|_| write.if_exists != IfExists::Write) {
@@ -352,7 +393,7 @@ impl DirectoryCommitter {
 
     /// Decides, and carries out the decision that counts.
     async fn conclude(&self, progress: Progress) -> (Result<(), CommitError>, bool) {
-        let Progress { wanted, mut error, deleted_success_marker, has_unanswered_copy } = progress;
+        let Progress { wanted, insists, mut error, deleted_success_marker, has_unanswered_copy } = progress;
         let (record, target) = (self.record(), self.directory.shown());
         let mut earlier = record.create(DECISION, &wanted).await;
         if wanted == Decision::Commit
@@ -360,7 +401,7 @@ impl DirectoryCommitter {
         {
             // The store may have taken it. Proposing the opposite settles the question either way.
             error = Some(unclear);
-            earlier = record.decide(Decision::Abort).await.map(Some);
+            earlier = record.decide(if insists { Decision::Commit } else { Decision::Abort }).await.map(Some);
         }
         let earlier = match earlier {
             Ok(earlier) => earlier,
@@ -377,7 +418,11 @@ impl DirectoryCommitter {
         };
         let lost_success_marker = deleted_success_marker && earlier.is_some();
         let decision = earlier.unwrap_or(wanted);
-        let settled = record.settle(&decision).await;
+        let mut settled = record.settle(&decision).await;
+        if settled.is_err() && decision == Decision::Commit && self.storage.is_object_store() {
+            // Somebody who is told of an error may write the rows again.
+            settled = record.settle(&decision).await;
+        }
         let released = async {
             if decision != Decision::Commit && !has_unanswered_copy && self.storage.is_object_store() {
                 // No file can arrive any more, so readers need not be told to ignore them.
@@ -422,7 +467,7 @@ impl DirectoryCommitter {
         let empty = Self::new(Arc::clone(&self.storage), directory, self.timing);
         let restored = async {
             empty.prepare().await?;
-            empty.commit_once(None).await.0
+            empty.commit_once(None, None).await.0
         };
         let restored = restored.await;
         let ended = empty.abandon().await;

@@ -9,9 +9,9 @@ use super::layout::{
 };
 use super::record::{WriteRecord, list_writes};
 use super::storage::{ObjectStorage, Result, is_file};
+use crate::files::directories::is_hdfs;
 use crate::files::disk::is_disk;
-use crate::files::hdfs::is_hdfs;
-use crate::files::listing::is_hidden;
+use crate::files::listing::{is_hidden, with_short_first_page};
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use futures::TryStreamExt;
@@ -123,7 +123,8 @@ pub async fn exists(
         }
     }
     let mut files = store.list(Some(path)).try_filter(|file| ready(!is_control(file.location.as_ref())));
-    let (is_file, first) = futures::join!(is_file(&storage, path.as_ref()), files.try_next());
+    let (is_file, first) =
+        futures::join!(is_file(&storage, path.as_ref()), with_short_first_page(files.try_next()));
     if is_file? {
         return Ok(true);
     }

@@ -157,7 +157,13 @@ impl<'a> WriteRecord<'a> {
         }
         self.storage.delete(self.in_target(files.iter().copied())).await?;
         let directories = directories_of(files);
-        let below = directories.iter().rev().copied().filter(|directory| !directory.is_empty());
+        let filled =
+            directories_of(journal.adds.keys().map(String::as_str).filter(|_| *decision == Decision::Commit));
+        let below = directories
+            .iter()
+            .rev()
+            .copied()
+            .filter(|directory| !directory.is_empty() && !filled.contains(directory));
         self.storage.delete_empty(self.in_target(below)).await?;
         self.storage.sync(self.in_target(directories)).await
     }

@@ -2,7 +2,8 @@
 
 use super::error::StorageError;
 use super::layout::{CONTROL_DIRECTORY, file_name, join};
-use crate::files::hdfs::{is_directory, is_hdfs};
+use crate::files::directories::{delete_if_empty, is_hdfs};
+use crate::files::listing::{is_hidden, with_short_first_page};
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
@@ -16,6 +17,9 @@ pub(super) type Result<T, E = StorageError> = std::result::Result<T, E>;
 
 /// How many requests run at once.
 pub(super) const AT_ONCE: usize = 64;
+
+/// So many keys are looked at for how a table spells its partition columns.
+const SAMPLED_MAX: usize = 20;
 
 /// A file in a listing.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,6 +59,12 @@ pub trait Storage: Send + Sync {
 
     /// The names directly in a directory.
     async fn children(&self, directory: &str) -> Result<BTreeSet<String>>;
+
+    /// A file with rows in a partition of this table, as cheaply as can be. `None` if none was found at once, or if
+    /// [`Self::children`] costs no more.
+    async fn first_partition_file(&self, _table: &str) -> Result<Option<String>> {
+        Ok(None)
+    }
 
     /// `None` if there is no such file.
     async fn size(&self, path: &str) -> Result<Option<u64>>;
@@ -142,6 +152,23 @@ impl Storage for ObjectStorage {
             .collect())
     }
 
+    async fn first_partition_file(&self, table: &str) -> Result<Option<String>> {
+        if is_hdfs(self.0.as_ref()) {
+            return Ok(None);
+        }
+        // The digit sorts right behind the slash, and so behind all staged files.
+        let offset = Path::parse(join(table, &format!("{CONTROL_DIRECTORY}0")))?;
+        let is_partitions = |path: &String| {
+            let below = &path[table.len().min(path.len())..];
+            below.rsplit_once('/').is_some_and(|(directory, _)| directory.contains('='))
+                && !below.split('/').any(is_hidden)
+        };
+
+        let listed = self.0.list_with_offset(Some(&Path::parse(table)?), &offset).take(SAMPLED_MAX);
+        let paths = listed.map_ok(|file| file.location.to_string()).try_collect::<Vec<_>>();
+        Ok(found(with_short_first_page(paths).await)?.into_iter().flatten().find(is_partitions))
+    }
+
     async fn size(&self, path: &str) -> Result<Option<u64>> {
         if file_name(path).is_empty() {
             return Ok(None);
@@ -213,13 +240,10 @@ impl Storage for ObjectStorage {
 
     async fn delete_empty(&self, directories: Vec<String>) -> Result<()> {
         for directory in directories {
-            let path = Path::parse(directory)?;
-            if is_directory(self.0.as_ref(), &path).await {
-                match self.0.delete(&path).await {
-                    // Another user's empty directory does no harm.
-                    Err(Error::PermissionDenied { .. } | Error::NotFound { .. }) => {}
-                    deleted => deleted?,
-                }
+            // Of Azure's accounts only some have directories, and the first tells.
+            if !delete_if_empty(self.0.as_ref(), &Path::parse(directory)?).await? && !is_hdfs(self.0.as_ref())
+            {
+                break;
             }
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! The commit protocol: a write becomes visible atomically.
 
 use crate::directory::{self, Directory, DirectoryTarget};
-use crate::write::{CommitProgress, with_run};
+use crate::write::{CatalogChange, CommitProgress, commit_with_catalog, with_run};
 use arrow::array::{ArrayRef, AsArray, BinaryArray, RecordBatch, StringArray, UInt64Array};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt64Type};
 use async_trait::async_trait;
@@ -43,19 +43,14 @@ pub trait Committer: fmt::Debug + Send + Sync {
     }
 }
 
-/// Sees in the driver what the tasks have written to a directory. An error aborts the write.
-#[async_trait]
-pub trait CommitCheck: fmt::Debug + Send + Sync {
-    async fn before_commit(&self, messages: &[CommitMessage]) -> Result<()>;
-}
-
 /// Who commits a write.
 #[derive(Debug, Clone)]
 pub enum CommitProtocol {
     /// Tasks write into a [staging directory](super::Attempt::staging), whose files are moved into place. It is no `Committer`, because
     /// on a disk executors have to do that: the driver may not see the directory.
     Directory(DirectoryTarget),
-    CheckedDirectory(DirectoryTarget, Arc<dyn CommitCheck>),
+    /// The same for a metastore's table.
+    CatalogedDirectory(DirectoryTarget, Arc<dyn CatalogChange>),
     Committer(Arc<dyn Committer>),
     /// The one task that writes makes its result visible in one step: a single file.
     ByWriter,
@@ -109,7 +104,7 @@ impl CommitProtocol {
     pub fn new_run(&self) -> Result<WriteRun> {
         let id = uuid::Uuid::new_v4().to_string();
         let directory = match self {
-            Self::Directory(target) | Self::CheckedDirectory(target, _) => {
+            Self::Directory(target) | Self::CatalogedDirectory(target, _) => {
                 let mut target = target.clone();
                 target.write.id.clone_from(&id);
                 Some(Directory::for_target(&target)?)
@@ -123,9 +118,9 @@ impl CommitProtocol {
         Ok(WriteRun { id, directory, landmark, attempt: None, progress: CommitProgress::default() })
     }
 
-    pub fn check(&self) -> Option<&Arc<dyn CommitCheck>> {
+    pub fn catalog_change(&self) -> Option<&Arc<dyn CatalogChange>> {
         match self {
-            Self::CheckedDirectory(_, check) => Some(check),
+            Self::CatalogedDirectory(_, change) => Some(change),
             _ => None,
         }
     }
@@ -133,7 +128,7 @@ impl CommitProtocol {
     pub fn committer(&self) -> Option<&Arc<dyn Committer>> {
         match self {
             Self::Committer(committer) => Some(committer),
-            Self::Directory(_) | Self::CheckedDirectory(..) | Self::ByWriter => None,
+            Self::Directory(_) | Self::CatalogedDirectory(..) | Self::ByWriter => None,
         }
     }
 }
@@ -260,11 +255,12 @@ async fn write_in_this_process(
             committer.begin(&run, &runtime).await?;
         }
         let messages = CommitMessage::in_batches(&collect(with_run(plan, &run)?, context).await?)?;
-        if let Some(check) = protocol.check() {
-            check.before_commit(&messages).await?;
-        }
-        if let Some(staged) = &run.directory {
-            directory::commit(&runtime, staged, None).await?;
+        match (&run.directory, protocol.catalog_change()) {
+            (Some(staged), Some(change)) => {
+                commit_with_catalog(&runtime, staged, &messages, change, None).await?
+            }
+            (Some(staged), None) => directory::commit(&runtime, staged, None).await?,
+            (None, _) => {}
         }
         if let Some(committer) = protocol.committer() {
             cleanup.dismiss();

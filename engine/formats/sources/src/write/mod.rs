@@ -1,13 +1,15 @@
 //! One way to write, for every format: each task's [`DataWriter`] ends with a [`CommitMessage`], and the driver commits the messages of the
 //! attempts that count, in one step.
 
+mod cataloged;
 mod commit;
 mod exec;
 mod plan;
 mod progress;
 
+pub use cataloged::{CatalogChange, DiskCommit, commit_with_catalog};
 pub use commit::{
-    Cleanup, CommitCheck, CommitExec, CommitMessage, CommitProtocol, Committer, NOT_ON_THIS_WORKER, WriteRun,
+    Cleanup, CommitExec, CommitMessage, CommitProtocol, Committer, NOT_ON_THIS_WORKER, WriteRun,
 };
 pub use exec::{WriteExec, into_attempt, with_run};
 pub use plan::{WritePlan, directory_write, shows_partitions};

@@ -153,7 +153,15 @@ pub fn directory_write(mode: &SaveMode, success_marker: bool) -> DirectoryWrite 
         SaveMode::ErrorIfExists => (OverwriteScope::Nothing, IfExists::Fail),
         SaveMode::Ignore => (OverwriteScope::Nothing, IfExists::Skip),
     };
-    DirectoryWrite { id: String::new(), overwrite, if_exists, success_marker, has_exact_names: false }
+    DirectoryWrite {
+        id: String::new(),
+        overwrite,
+        if_exists,
+        success_marker,
+        has_exact_names: false,
+        names_outermost: false,
+        relocated: Default::default(),
+    }
 }
 
 /// A planned write as the table that DataFusion inserts into.

@@ -1,14 +1,17 @@
 //! `CREATE TABLE` of plain files.
 
-use super::unregistered::RegistrationNote;
+use super::entry::NewEntry;
+use super::write::{Destination, write_files};
 use crate::{FileConnector, lost_partitions};
-use firesteel_sources::catalog::TableFiles;
+use firesteel_sources::catalog::{TableFiles, TableMetadata};
 use firesteel_sources::replacement::{FILE_TAG, announce, file_tag};
+use firesteel_sources::warehouse::{Storage, normalized};
 use firesteel_spark_session::StatementContext;
-use firesteel_spark_session::catalog::{Table, TableName, exists};
+use firesteel_spark_session::catalog::{Table, TableName, exists, same_kind};
 use firesteel_spark_session::connector::{Connector, WriteMode, WriteRequest};
 use firesteel_spark_session::tables::stored;
 use firesteel_spark_tree::{Condition, DataType, Field, SaveMode, TableDefinition};
+use std::sync::Arc;
 
 /// Without a query.
 pub fn declare(cx: &StatementContext<'_>, new: TableDefinition) -> Result<(), Condition> {
@@ -27,6 +30,7 @@ pub fn declare(cx: &StatementContext<'_>, new: TableDefinition) -> Result<(), Co
     }
     match &old {
         Some(_) if !new.replace => return cx.redeclare(&name, &table),
+        Some(old) if old.is_in_metastore() => return replace_by_empty(cx, &name, old, &table),
         Some(old) if table.managed_location().is_some() => cx.delete_rows(old, None)?,
         _ => {}
     }
@@ -36,7 +40,31 @@ pub fn declare(cx: &StatementContext<'_>, new: TableDefinition) -> Result<(), Co
     }
 }
 
-/// Writes the files, and then enters the table. `saved` is the mode of `saveAsTable`.
+/// The metastore is asked first: it may refuse, and deleted files cannot be brought back.
+fn replace_by_empty(
+    cx: &StatementContext<'_>,
+    name: &TableName,
+    old: &Table,
+    new: &TableMetadata,
+) -> Result<(), Condition> {
+    let Some((metastore, entry)) = old.metastore() else { return Ok(()) };
+    same_kind(entry, new)?;
+    let replaced = cx.in_catalog(metastore.replace_entry(Some(entry), new, &[]))?;
+
+    if let Some(location) =
+        new.managed_location().filter(|location| entry.managed_location() == Some(location))
+    {
+        let storage = Storage::Durable(cx.engine.context().runtime_env());
+        if let Err(error) = cx.in_catalog(storage.delete_directory(&normalized(location))) {
+            return cx.in_catalog(replaced.undo()).and(Err(error));
+        }
+        cx.changed(location)?;
+    }
+    cx.note_stored(name, new)?;
+    cx.in_catalog(replaced.finish())
+}
+
+/// Writes the files, and enters the table. `saved` is the mode of `saveAsTable`.
 pub fn create_table_as(
     cx: &StatementContext<'_>,
     new: TableDefinition,
@@ -130,24 +158,24 @@ fn write_and_store(
     let declared = Table::stored(&name.catalog, table.clone())?;
     let cx = &super::metastore::for_hive(cx, &declared, &mut options);
     let request = WriteRequest::saved(input, mode, declared.directory_columns(), options);
-    let written = FileConnector.save(cx, &format, Some(&location), request);
-    let note = RegistrationNote::new(cx.engine.context().runtime_env(), &declared);
-    let registers = name.catalog.metastore().is_some() && !declared.partition_by().is_empty();
-    if registers && written.is_ok() {
-        // Without its note the table is still better than none.
-        let _ = cx.in_catalog(note.write_whole_table());
-    }
+    let is_in_commit = declared.is_in_metastore() && firesteel_spark_files::is_built_in(&format);
+    let written = match is_in_commit {
+        true => write_with_entry(cx, &declared, old, &request),
+        false => FileConnector.save(cx, &format, Some(&location), request).map(|()| false),
+    };
 
+    let is_entered = matches!(written, Ok(true));
     let outcome = match written {
         // Another creator was faster, or the table was declared again with files that are still there.
         Err(error)
-            if (old.is_none() || error.name == "PATH_ALREADY_EXISTS")
+            if (old.is_none() && !is_in_commit || error.name == "PATH_ALREADY_EXISTS")
                 && matches!(cx.load(name), Ok(Some(_))) =>
         {
             Err(exists(&name.name, false))
         }
         Err(error) => Err(error),
-        Ok(()) => cx.store(name, &table, old.is_some()).inspect_err(|error| {
+        Ok(true) => cx.note_stored(name, &table),
+        Ok(false) => cx.store(name, &table, old.is_some()).inspect_err(|error| {
             // Our rows must not appear in the table that another application has just declared.
             if is_exclusive && error.name == "TABLE_OR_VIEW_ALREADY_EXISTS" {
                 let _ = cx.in_catalog(name.catalog.truncate_table(&table, None));
@@ -155,17 +183,47 @@ fn write_and_store(
         }),
     };
     if outcome.is_ok()
-        && name.catalog.metastore().is_some()
+        && declared.is_in_metastore()
+        && !is_entered
         && let Some(created) = cx.load(name)?
     {
-        cx.recover_partitions(&created, true, false)
-            .map_err(|error| super::metastore::unregistered(&created, error))?;
-    }
-    if registers {
-        note.delete(cx);
+        cx.recover_partitions(&created, true, false)?;
     }
 
     outcome.or_else(|error| {
         if new.if_not_exists && error.name == "TABLE_OR_VIEW_ALREADY_EXISTS" { Ok(()) } else { Err(error) }
     })
+}
+
+/// Returns whether the table has been entered. It has not if the write is ignored.
+fn write_with_entry(
+    cx: &StatementContext<'_>,
+    new: &Table,
+    old: Option<&Table>,
+    request: &WriteRequest,
+) -> Result<bool, Condition> {
+    let Some((metadata, files)) = new.metadata().zip(new.files()) else { return Ok(false) };
+    let old = old.and_then(Table::metadata);
+    old.map_or(Ok(()), |old| same_kind(old, metadata))?;
+
+    let keeps_files = matches!(request.mode, WriteMode::Append | WriteMode::OverwritePartitions { .. });
+    let kept = if keeps_files && !new.partition_by().is_empty() {
+        cx.partition_directories(new)?
+    } else {
+        Default::default()
+    };
+    let entry = Arc::new(NewEntry::new(new.clone(), old.cloned(), kept));
+
+    let path = cx.data_path(&files.location)?;
+    let destination = Destination { change: Some(Arc::clone(&entry) as _), ..Destination::directory(&path) };
+    write_files(cx, &cx.resolve(&request.input)?, &files.format, destination, request)?;
+
+    let Some(replaced) = cx.wait(entry.replaced.lock())?.take() else { return Ok(false) };
+    if let Err(error) = cx.in_catalog(replaced.finish()) {
+        cx.engine.notify(format!(
+            "the files of the table that `{}` has replaced stay: {}",
+            new.name, error.message
+        ));
+    }
+    Ok(true)
 }

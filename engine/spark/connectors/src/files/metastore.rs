@@ -1,94 +1,13 @@
-//! A write to a metastore's table: first the commit of the files, then the partitions are registered.
+//! A write to a metastore's table.
 
-use super::unregistered::{RegistrationNote, finish_registrations};
+use super::registration::{Registration, check_format, has_own_location};
 use super::write::Destination;
-use async_trait::async_trait;
-use datafusion::error::{DataFusionError, Result};
-use datafusion::execution::runtime_env::RuntimeEnv;
-use firesteel_sources::directory;
-use firesteel_sources::partitions::{CatalogPartition, PartitionValues, partition_name, partition_values};
-use firesteel_sources::warehouse::normalized;
-use firesteel_sources::write::{CommitCheck, CommitMessage};
-use firesteel_spark_files::place::Address;
+use firesteel_sources::partitions::{PartitionFilter, PartitionValues};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Table, empty_partition_value};
 use firesteel_spark_session::connector::{WriteMode, WriteRequest};
 use firesteel_spark_tree::{Condition, Expression, Literal, Options, SqlConf};
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
-
-/// Learns which partitions have new files, and refuses those whose readers would not find them.
-#[derive(Debug)]
-struct WrittenPartitions {
-    table: Table,
-    /// There for an append by Hive's rules, which deletes the files that a new partition's directory has.
-    runtime: Option<Arc<RuntimeEnv>>,
-    note: RegistrationNote,
-    values: Mutex<BTreeSet<PartitionValues>>,
-}
-
-#[async_trait]
-impl CommitCheck for WrittenPartitions {
-    async fn before_commit(&self, messages: &[CommitMessage]) -> Result<()> {
-        let Some((metastore, entry)) = self.table.metastore() else { return Ok(()) };
-        let mut written = BTreeSet::new();
-        for message in messages {
-            written.extend(String::from_utf8_lossy(&message.payload).lines().map(partition_values));
-        }
-
-        let refused = |refusal: Condition| DataFusionError::Execution(refusal.carried());
-        let mut new = written.clone();
-        for partition in metastore.load_partitions(entry, &Vec::from_iter(written.clone())).await? {
-            check_format(&self.table, &partition)
-                .and_then(|()| check_location(&self.table, &partition))
-                .map_err(refused)?;
-            new.remove(&partition.values);
-        }
-
-        for values in &new {
-            let Some(runtime) = &self.runtime else { break };
-            let partition = self.table.default_partition(values.clone());
-            let address = Address::parse(&partition.location).map_err(refused)?;
-            if directory::exists(runtime, &address.store, &address.path().map_err(refused)?).await? {
-                let why = "is not registered, and has files; INSERT OVERWRITE replaces them, ADD PARTITION keeps them";
-                return Err(refused(refusal(&self.table, &partition, why)));
-            }
-        }
-
-        if !new.is_empty() {
-            self.note.write_partitions(&self.table, new).await?;
-        }
-        *self.values.lock().unwrap_or_else(PoisonError::into_inner) = written;
-        Ok(())
-    }
-}
-
-fn refusal(table: &Table, partition: &CatalogPartition, why: &str) -> Condition {
-    let name = partition_name(table.partition_by(), &partition.values);
-    let message = format!("nothing was written: the partition {name} of `{}` {why}", table.name);
-    Condition { message, ..Condition::unsupported("this partition") }
-}
-
-fn check_format(table: &Table, partition: &CatalogPartition) -> Result<(), Condition> {
-    match partition.own_format {
-        Some(_) => Err(refusal(table, partition, "has another format than the table; drop it first")),
-        None => Ok(()),
-    }
-}
-
-/// One commit changes one directory.
-fn check_location(table: &Table, partition: &CatalogPartition) -> Result<(), Condition> {
-    let usual = table.default_partition(partition.values.clone()).location;
-    let key = |location: &str| normalized(location).replacen("s3a://", "s3://", 1);
-    if key(&usual) == key(&partition.location) {
-        return Ok(());
-    }
-    Err(refusal(
-        table,
-        partition,
-        "has a location of its own; write it alone, with all its values in PARTITION (…)",
-    ))
-}
+use std::sync::Arc;
 
 pub fn check_writable(table: &Table) -> Result<(), Condition> {
     if table.is_in_metastore() && table.buckets().is_some() {
@@ -115,14 +34,6 @@ pub fn for_hive<'a>(cx: &StatementContext<'a>, table: &Table, options: &mut Opti
     cx.clone()
 }
 
-pub fn unregistered(table: &Table, cause: Condition) -> Condition {
-    let message = format!(
-        "the files of `{}` are written, but not all partitions are registered, which the next statement on the table or MSCK REPAIR TABLE does: {}",
-        table.name, cause.message
-    );
-    Condition { message, ..cause }
-}
-
 /// Only calls `write` for a table of the warehouse.
 pub fn insert(
     cx: &StatementContext<'_>,
@@ -132,7 +43,6 @@ pub fn insert(
     write: impl FnOnce(Destination<'_>) -> Result<(), Condition>,
 ) -> Result<(), Condition> {
     check_writable(table)?;
-    finish_registrations(cx, table);
     let changed = match table.registered_partitions() {
         Some(_) => write_partitions(cx, table, request, destination, write)?,
         None => write(destination).map(|()| Vec::new())?,
@@ -170,7 +80,7 @@ fn write_partitions(
 
     if let Some(values) = &only
         && let Some(partition) = cx.registered_partition(table, values.clone())?
-        && check_location(table, &partition).is_err()
+        && has_own_location(table, &partition)
     {
         check_format(table, &partition)?;
         write(Destination { is_one_partition: true, ..Destination::directory(&partition.location) })?;
@@ -181,48 +91,44 @@ fn write_partitions(
     // Listed first: a partition that another write adds after this commit has to stay.
     let mut replaced = match request.mode {
         WriteMode::Overwrite | WriteMode::OverwriteWhere(_) if only.is_none() => {
-            cx.in_catalog(metastore.list_partitions(entry))?
+            let filter = PartitionFilter::of_values(
+                columns,
+                scope.iter().map(|(column, value)| (column.as_str(), value.as_str())),
+            );
+            cx.in_catalog(metastore.list_partitions(entry, &filter))?
         }
         _ => Vec::new(),
     };
+    replaced.retain(|values| {
+        scope.iter().all(|(column, value)| columns.iter().zip(values).any(|own| own == (column, value)))
+    });
 
-    let may_have_old_files =
-        request.mode == WriteMode::Append && cx.is_left_to_hive(table) && entry.managed_location().is_none();
-    let runtime = may_have_old_files.then(|| cx.engine.context().runtime_env());
-    let note = RegistrationNote::new(cx.engine.context().runtime_env(), table);
-    let check = Arc::new(WrittenPartitions { table: table.clone(), runtime, note, values: Mutex::default() });
+    let registration = Arc::new(Registration {
+        table: table.clone(),
+        runtime: cx.engine.context().runtime_env(),
+        refuses_old_files: request.mode == WriteMode::Append
+            && cx.is_left_to_hive(table)
+            && entry.managed_location().is_none(),
+        named: only,
+        replaced,
+        state: Default::default(),
+    });
 
-    // With a check, the commit tells directories apart by their exact names.
+    // With a change of the catalog, the commit tells directories apart by their exact names.
     let in_directories = |(column, value): &(String, String)| {
         let name = table.directory_columns().into_iter().find(|name| name.eq_ignore_ascii_case(column));
         (name.unwrap_or_else(|| column.clone()), value.clone())
     };
     let named = scope.iter().map(in_directories).collect();
-    write(Destination { check: Some(Arc::clone(&check) as _), replaced: named, ..destination }).inspect_err(
-        |_| {
-            // Only the commit's answer may have been lost.
-            if check.note.register(cx, table).is_ok() {
-                check.note.delete(cx);
-            }
-        },
-    )?;
-    let mut written = check.values.lock().unwrap_or_else(PoisonError::into_inner).clone();
-    written.extend(only);
+    write(Destination { change: Some(Arc::clone(&registration) as _), replaced: named, ..destination })?;
 
-    let is_in_scope = |values: &PartitionValues| {
-        scope.iter().all(|(column, value)| columns.iter().zip(values).any(|own| own == (column, value)))
-    };
-    replaced.retain(|values| is_in_scope(values) && !written.contains(values));
-
-    let register = async {
-        let found = metastore.load_partitions(entry, &Vec::from_iter(written.clone())).await?;
-        let old: BTreeSet<_> = found.into_iter().map(|partition| partition.values).collect();
-        let new = written.difference(&old).map(|values| table.default_partition(values.clone()));
-        metastore.add_partitions(entry, &Vec::from_iter(new)).await?;
-        metastore.drop_partitions(entry, &replaced, false).await?;
-        Ok(Vec::from_iter(old))
-    };
-    let changed = cx.in_catalog(register).map_err(|error| unregistered(table, error))?;
-    check.note.delete(cx);
-    Ok(changed)
+    // The rows are right without this, and an error would make the user write them again.
+    let changes = std::mem::take(&mut *cx.wait(registration.state.lock())?);
+    if let Err(error) = cx.in_catalog(metastore.drop_partitions(entry, &changes.emptied, false)) {
+        cx.engine.notify(format!(
+            "`{}` keeps partitions that have no files any more: {}",
+            table.name, error.message
+        ));
+    }
+    Ok(changes.changed)
 }

@@ -2,12 +2,13 @@
 
 mod clean_source;
 mod create;
+mod entry;
 mod file_log;
 mod metastore;
+mod registration;
 mod scan;
 mod stream_sink;
 mod stream_source;
-mod unregistered;
 mod write;
 
 use crate::write_options::{check_no_transforms, required_path};

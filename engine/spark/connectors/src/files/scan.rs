@@ -1,6 +1,5 @@
 //! The rows of a table of plain files.
 
-use super::unregistered::finish_registrations;
 use firesteel_sources::replacement::is_of_another_definition;
 use firesteel_spark_files::place::{self, Address};
 use firesteel_spark_files::scan::{OF_A_TABLE, read_partitions};
@@ -29,7 +28,6 @@ pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result
     let schema = DataType::Struct(fields.clone());
     let paths = std::slice::from_ref(&files.location);
     let scan = if table.registered_partitions().is_some() && !has_stream_log(names, table)? {
-        finish_registrations(names.cx, table);
         let catalog = table.stored_name()?.catalog;
         names.cx.check_files(Direction::Read, Some(&files.format), &options)?;
         names.cx.with_files(async |files| read_partitions(&files, catalog, metadata, &fields, &options).await)

@@ -1,11 +1,12 @@
 //! Rows that become plain files.
 
 use super::metastore;
+use firesteel_common::hadoop;
 use firesteel_sources::SaveMode as DirectoryMode;
 use firesteel_sources::authorization::PathAccess;
 use firesteel_sources::catalog::TableFiles;
 use firesteel_sources::files::hive::NULL_NAME;
-use firesteel_sources::write::CommitCheck;
+use firesteel_sources::write::CatalogChange;
 use firesteel_spark_files::FileWrite;
 use firesteel_spark_plans::{Assignment, Resolved};
 use firesteel_spark_session::catalog::{Names, Table, column_index, not_a_table, partition_column};
@@ -23,13 +24,13 @@ pub struct Destination<'a> {
     /// The values of the partitions that an overwrite is limited to, as the names of directories have them.
     pub replaced: Vec<(String, String)>,
     /// See [`FileWrite`] for these two.
-    pub check: Option<Arc<dyn CommitCheck>>,
+    pub change: Option<Arc<dyn CatalogChange>>,
     pub is_one_partition: bool,
 }
 
 impl<'a> Destination<'a> {
     pub fn directory(path: &'a str) -> Self {
-        Self { path, replaced: Vec::new(), check: None, is_one_partition: false }
+        Self { path, replaced: Vec::new(), change: None, is_one_partition: false }
     }
 }
 
@@ -41,11 +42,18 @@ pub fn write_files(
     destination: Destination<'_>,
     request: &WriteRequest,
 ) -> Result<(), Condition> {
-    let Destination { path, replaced, check, is_one_partition } = destination;
+    let Destination { path, replaced, change, is_one_partition } = destination;
     let WriteRequest { partition_by, options, .. } = request;
     cx.check_no_transaction("a write of plain files")?;
     cx.authorize_path(path, PathAccess::PlainWrite)?;
     cx.check_files(Direction::Write, Some(format), options)?;
+
+    let is_in_s3 = path.starts_with("s3://") || path.starts_with("s3a://");
+    if is_in_s3 && request.mode == WriteMode::Append && hadoop::replaces_by_committer(cx.functions.conf.all())
+    {
+        return Err(Condition::unsupported("fs.s3a.committer.staging.conflict-mode=replace")
+            .instead("mode(\"overwrite\") with partitionOverwriteMode=dynamic"));
+    }
 
     let mode = match request.mode {
         WriteMode::ErrorIfExists => DirectoryMode::ErrorIfExists,
@@ -75,7 +83,7 @@ pub fn write_files(
         options,
         columns: &input.fields(),
         arrangement,
-        check,
+        change,
         is_one_partition,
     };
 
@@ -142,7 +150,8 @@ pub fn insert(cx: &StatementContext<'_>, table: &Table, mut request: WriteReques
     )
     .map_err(|error| overflow_of_column(error, &columns, &casts))?;
 
-    if cx.load(&table.stored_name()?)?.is_none_or(|now| now.location() != location) {
+    // The rows are committed, so a catalog that does not answer now is no reason to have them written again.
+    if cx.load(&table.stored_name()?).is_ok_and(|now| now.is_none_or(|now| now.location() != location)) {
         let message = format!(
             "`{}` was dropped or renamed during the write; the new rows are in {location}",
             table.name

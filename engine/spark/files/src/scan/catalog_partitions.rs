@@ -9,13 +9,16 @@ use datafusion::common::{internal_datafusion_err, internal_err};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::SessionState;
 use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::logical_expr::expr::InList;
+use datafusion::logical_expr::{Between, BinaryExpr, Expr, Operator};
 use datafusion::object_store::path::Path;
 use datafusion::object_store::{ObjectMeta, ObjectStore};
+use datafusion::scalar::ScalarValue;
 use firesteel_sources::catalog::{Catalog, HIVE_SERDE, TableMetadata};
 use firesteel_sources::directory::committed_files;
 use firesteel_sources::files::hive::NULL_NAME;
 use firesteel_sources::files::listing::is_hidden;
-use firesteel_sources::partitions::{PartitionCatalog, PartitionValues};
+use firesteel_sources::partitions::{PartitionCatalog, PartitionFilter, PartitionValues};
 use firesteel_spark_functions as functions;
 use firesteel_spark_tree::{Condition, DataType, Field, Options, SqlConf};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
@@ -57,6 +60,13 @@ pub async fn read_partitions(
         return Err(Condition::unsupported(format!("{option} with registered partitions")));
     }
 
+    if is_projected(table) {
+        (files.notify)(format!(
+            "Athena projects the partitions of {}; as in Spark, only those that are registered are read",
+            table.full_name()
+        ));
+    }
+
     let zone = options::time_zone(options, files.session);
     let partition_columns = schema[schema.len().saturating_sub(own.partition_by.len())..].to_vec();
     let unlisted = CatalogPartitions {
@@ -75,6 +85,10 @@ pub async fn read_partitions(
     let reader = Reader { files, options, found: &found };
     let (content, columns) = reader.content(kind_of(&own.format)?, Some(schema)).await?;
     reader.scan(content, columns, true, Some(unlisted))
+}
+
+fn is_projected(table: &TableMetadata) -> bool {
+    table.properties.get("projection.enabled").is_some_and(|value| value.eq_ignore_ascii_case("true"))
 }
 
 fn kind_of(format: &str) -> Result<Kind, Condition> {
@@ -97,8 +111,69 @@ impl CatalogPartitions {
             .ok_or_else(|| internal_datafusion_err!("registered partitions without a metastore"))
     }
 
-    /// A text that is no value of its column's type is NULL, or an error in ANSI mode.
-    pub async fn all(&self) -> Result<Vec<WithValues<PartitionValues>>> {
+    /// What the catalog can test of a condition.
+    fn pushed(&self, condition: &Expr) -> PartitionFilter {
+        let column = |expression: &Expr| {
+            let name = &expression.try_as_col()?.name;
+            self.partition_columns.iter().position(|column| column.name == *name)
+        };
+        let text = |expression: &Expr| match expression.as_literal()? {
+            value if value.is_null() => None,
+            value if value.data_type().is_signed_integer() => Some(value.to_string()),
+            value @ ScalarValue::Date32(_) => Some(value.to_string()),
+            value => value.try_as_str()?.map(str::to_owned),
+        };
+        let comparison = |left: &Expr, operator: Operator, right: &Expr| {
+            let operator = match operator {
+                Operator::Eq => "=",
+                Operator::Lt => "<",
+                Operator::LtEq => "<=",
+                Operator::Gt => ">",
+                Operator::GtEq => ">=",
+                _ => return None,
+            };
+            Some(PartitionFilter::Compare { column: column(left)?, operator, value: text(right)? })
+        };
+
+        let pushed = match condition {
+            Expr::BinaryExpr(BinaryExpr { left, op, right }) => match op {
+                Operator::And => Some(PartitionFilter::And(vec![self.pushed(left), self.pushed(right)])),
+                Operator::Or => Some(PartitionFilter::Or(vec![self.pushed(left), self.pushed(right)])),
+                _ => comparison(left, *op, right).or_else(|| comparison(right, op.swap()?, left)),
+            },
+            Expr::InList(InList { expr, list, negated: false }) => {
+                let values = list.iter().map(text).collect::<Option<_>>();
+                column(expr).zip(values).map(|(column, values)| PartitionFilter::In { column, values })
+            }
+            Expr::Between(Between { expr, negated: false, low, high }) => {
+                let bounds = [comparison(expr, Operator::GtEq, low), comparison(expr, Operator::LtEq, high)];
+                Some(PartitionFilter::And(bounds.into_iter().flatten().collect()))
+            }
+            _ => None,
+        };
+        pushed.unwrap_or(PartitionFilter::ALL)
+    }
+
+    async fn registered(&self, filters: &[Expr]) -> Result<Vec<PartitionValues>> {
+        let filter = PartitionFilter::And(filters.iter().map(|filter| self.pushed(filter)).collect());
+        let found = self.metastore()?.list_partitions(&self.table, &filter).await?;
+        if found.is_empty()
+            && is_projected(&self.table)
+            && self.metastore()?.list_partitions(&self.table, &PartitionFilter::ALL).await?.is_empty()
+        {
+            let what = format!(
+                "{}, whose partitions Athena projects, and of which none is registered,",
+                self.table.full_name()
+            );
+            return Err(refused(
+                Condition::unsupported(what).instead("MSCK REPAIR TABLE or ADD PARTITION first"),
+            ));
+        }
+        Ok(found)
+    }
+
+    /// All in which the filters hold, and perhaps more. A text that is no value of its column's type is NULL, or an error in ANSI mode.
+    pub async fn candidates(&self, filters: &[Expr]) -> Result<Vec<WithValues<PartitionValues>>> {
         // Spark leaves these formats to Hive's reader, for which a string is never NULL.
         let is_read_by_hive = self.table.properties.contains_key(HIVE_SERDE)
             && self.table.files().is_some_and(|files| ["hivetext", "avro"].contains(&files.format.as_str()));
@@ -119,7 +194,7 @@ impl CatalogPartitions {
             let values = texts.iter().zip(&self.partition_columns).map(value).collect::<Result<_>>()?;
             Ok((texts, Arc::new(values)))
         };
-        self.metastore()?.list_partitions(&self.table).await?.into_iter().map(typed).collect()
+        self.registered(filters).await?.into_iter().map(typed).collect()
     }
 
     /// The files of these partitions, by store and format. `usual` is the table's format.

@@ -349,7 +349,7 @@ impl FilesTable {
     /// A table for each store and format of the partitions in which the filters hold.
     async fn listed(&self, session: &dyn Session, filters: &[Expr]) -> Result<Vec<Self>> {
         let Some(unlisted) = &self.unlisted else { return Ok(vec![self.clone()]) };
-        let all = unlisted.all().await?;
+        let all = unlisted.candidates(filters).await?;
         let wanted = self.of_partitions(session, filters, &all)?.into_iter().map(|at| &all[at]).collect();
 
         let mut tables: Vec<Self> = Vec::new();

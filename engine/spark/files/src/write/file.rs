@@ -242,7 +242,9 @@ impl Encoding {
                 charset: charset()?,
             },
             Kind::Records(format) => {
-                Self::Records { codec, options: RecordOptions::of(format, options, files)? }
+                let options = RecordOptions::of(format, options, files)?;
+                options.check_writable()?;
+                Self::Records { codec, options }
             }
             Kind::Text => Self::Text {
                 codec,
@@ -308,7 +310,7 @@ impl Encoding {
             }
             Self::Json { codec, charset, schema, .. } => (codec, String::new(), charset, schema),
             Self::Records { codec, options } => {
-                (codec, options.header(), &Some(options.encoding.clone()), &None)
+                (codec, options.header(&rows.schema())?, &Some(options.encoding.clone()), &None)
             }
             Self::Text { codec, .. } => (codec, String::new(), &None, &None),
         };

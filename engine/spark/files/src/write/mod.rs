@@ -24,7 +24,7 @@ use firesteel_operators::Arrangement;
 use firesteel_sources::SaveMode;
 use firesteel_sources::directory::{DirectoryTarget, DirectoryWrite};
 use firesteel_sources::files::lake::LakeTable;
-use firesteel_sources::write::{CommitCheck, CommitProtocol, WritePlan, directory_write};
+use firesteel_sources::write::{CatalogChange, CommitProtocol, WritePlan, directory_write};
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use std::sync::Arc;
 
@@ -87,7 +87,7 @@ pub struct FileWrite<'a> {
     pub columns: &'a [Field],
     pub arrangement: Arrangement,
     /// The payload of each message names the partitions of a task's files, one a line.
-    pub check: Option<Arc<dyn CommitCheck>>,
+    pub change: Option<Arc<dyn CatalogChange>>,
     /// `path` is the directory of the partition that all rows are in.
     pub is_one_partition: bool,
 }
@@ -147,14 +147,19 @@ impl FileWrite<'_> {
         arrangement.order.splice(..0, by_file.collect::<Vec<_>>());
         let mut writer = FileWriter::new(kind, self.options, files, data, partition_by, arrangement.file)?;
         writer.is_one_partition = self.is_one_partition;
-        writer.names_partitions = self.check.is_some();
+        writer.names_partitions = self.change.is_some();
 
         let path = address.path()?;
-        let write =
-            DirectoryWrite { has_exact_names: self.check.is_some(), ..directory_write(self.mode, true) };
+        let names_outermost = matches!(self.mode, SaveMode::OverwriteWhere(values)
+            if values.len() <= self.partition_by.len() && values.iter().zip(self.partition_by).all(|((named, _), column)| named == column));
+        let write = DirectoryWrite {
+            has_exact_names: self.change.is_some(),
+            names_outermost,
+            ..directory_write(self.mode, true)
+        };
         let target = DirectoryTarget { store: address.store, path, write };
-        let commit = match self.check {
-            Some(check) => CommitProtocol::CheckedDirectory(target, check),
+        let commit = match self.change {
+            Some(change) => CommitProtocol::CatalogedDirectory(target, change),
             None => CommitProtocol::Directory(target),
         };
         Ok(Some(WritePlan { schema: arrow(&columns), writer: Arc::new(writer), commit, arrangement }))

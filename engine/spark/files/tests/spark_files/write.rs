@@ -31,7 +31,7 @@ async fn write(context: &SessionContext, case: &Value, mode: SaveMode, root: &Pa
             options: &options,
             columns: &scan.schema,
             arrangement: Default::default(),
-            check: None,
+            change: None,
             is_one_partition: false,
         };
         files.write(case["format"].as_str().expect("a format"), scan.plan, write).await

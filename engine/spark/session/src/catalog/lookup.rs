@@ -207,6 +207,11 @@ impl StatementContext<'_> {
             Some(replaced) => replaced?,
             None => self.in_catalog(name.catalog.create_table(table))?,
         }
+        self.note_stored(name, table)
+    }
+
+    /// For a table that has just been entered.
+    pub fn note_stored(&self, name: &TableName, table: &TableMetadata) -> Result<(), Condition> {
         self.session.shared.declare(&table.full_name());
         self.session.cache().unpersist(&Table::stored(&name.catalog, table.clone())?.subject());
         Ok(())

@@ -7,11 +7,11 @@ use crate::context::StatementContext;
 use crate::errors::of_engine;
 use firesteel_sources::catalog::{REGISTERED_PARTITIONS, TableMetadata, UNSUPPORTED};
 use firesteel_sources::directory::committed_files;
-use firesteel_sources::files::hdfs;
+use firesteel_sources::files::directories::is_directory;
 use firesteel_sources::files::hive::Partition;
 use firesteel_sources::files::listing::is_hidden;
 use firesteel_sources::partitions::{
-    CatalogPartition, PartitionCatalog, PartitionValues, partition_name, partition_values,
+    CatalogPartition, PartitionCatalog, PartitionFilter, PartitionValues, partition_name, partition_values,
 };
 use firesteel_spark_files::Location;
 use firesteel_spark_files::place::{self, Address};
@@ -122,7 +122,8 @@ impl StatementContext<'_> {
         let Some((metastore, entry)) = table.registered_partitions() else {
             return self.reveal_partitions(table, |_| adds);
         };
-        let registered = BTreeSet::from_iter(self.in_catalog(metastore.list_partitions(entry))?);
+        let registered =
+            BTreeSet::from_iter(self.in_catalog(metastore.list_partitions(entry, &PartitionFilter::ALL))?);
         let mut found = self.partition_directories(table)?;
 
         if drops {
@@ -147,12 +148,16 @@ impl StatementContext<'_> {
     pub(super) fn has_directory(&self, location: &str) -> Result<bool, Condition> {
         self.with_files(async |files| {
             let Location { store, root, .. } = files.location(location)?;
-            Ok(hdfs::is_directory(store.as_ref(), &root).await
+            Ok(is_directory(store.as_ref(), &root).await
                 || place::exists(files.state, &Address::parse(location)?).await?)
         })
     }
 
-    fn partition_directories(&self, table: &Table) -> Result<BTreeMap<PartitionValues, String>, Condition> {
+    /// Those that have files, each with its location.
+    pub fn partition_directories(
+        &self,
+        table: &Table,
+    ) -> Result<BTreeMap<PartitionValues, String>, Condition> {
         let Location { store, root, .. } = self.with_files(async |files| files.location(table.location()))?;
         let files = self.wait(committed_files(&store, &root, || store.list(Some(&root)).try_collect()))?;
 

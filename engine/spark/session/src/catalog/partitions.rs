@@ -8,7 +8,7 @@ use crate::context::StatementContext;
 use crate::errors::internal;
 use firesteel_sources::catalog::TableFiles;
 use firesteel_sources::files::hive;
-use firesteel_sources::partitions::{partition_name, partition_values};
+use firesteel_sources::partitions::{PartitionFilter, partition_name, partition_values};
 use firesteel_spark_tree::{Condition, DataType, Expression, Field, Literal, Options};
 use std::collections::BTreeSet;
 
@@ -24,8 +24,17 @@ pub struct NamedPartition {
 impl StatementContext<'_> {
     /// As directories: `year=2024/month=1`.
     pub fn partitions(&self, table: &Table) -> Result<BTreeSet<String>, Condition> {
+        self.partitions_among(table, &PartitionFilter::ALL)
+    }
+
+    /// At least those that pass the filter, which only a metastore looks at.
+    fn partitions_among(
+        &self,
+        table: &Table,
+        filter: &PartitionFilter,
+    ) -> Result<BTreeSet<String>, Condition> {
         if let Some((metastore, entry)) = table.registered_partitions() {
-            let all = self.in_catalog(metastore.list_partitions(entry))?;
+            let all = self.in_catalog(metastore.list_partitions(entry, filter))?;
             return Ok(all.iter().map(|values| partition_name(table.partition_by(), values)).collect());
         }
 
@@ -141,8 +150,14 @@ impl StatementContext<'_> {
         table: &Table,
         arguments: &Arguments,
     ) -> Result<BTreeSet<String>, Condition> {
-        let mut partitions = self.partitions(table)?;
-        for directory in self.named_directories(table, arguments)? {
+        let directories = self.named_directories(table, arguments)?;
+        let values = partition_values(&directories.join("/"));
+        let names = directories.iter().filter_map(|directory| Some(directory.split_once('=')?.0));
+        let filter =
+            PartitionFilter::of_values(table.partition_by(), names.zip(values.iter().map(String::as_str)));
+
+        let mut partitions = self.partitions_among(table, &filter)?;
+        for directory in directories {
             partitions.retain(|partition| partition.split('/').any(|part| hive::is_same(part, &directory)));
         }
         Ok(partitions)
