@@ -3,7 +3,7 @@
 use crate::freed::FreedMemory;
 use crate::registry::registry;
 use crate::settings::Settings;
-use crate::{driver, executor, kerberos, launch, local, local_executor, sample_data, spark};
+use crate::{driver, executor, kerberos, launch, local, local_executor, sample_data, spark, store};
 use clap::{Parser, Subcommand};
 use firesteel_common::{DriverLaunch, ExecutorLaunch, OutputFormat};
 use std::collections::BTreeMap;
@@ -76,6 +76,16 @@ enum Command {
         #[arg(long)]
         tokens: bool,
     },
+    /// The same for what this machine knows of AWS (started by submit).
+    #[command(hide = true)]
+    AwsLogin {
+        /// Also find keys for the workers.
+        #[arg(long)]
+        lend: bool,
+    },
+    /// Reads settings as JSON, and prints as JSON what they may do at this address (started by submit).
+    #[command(hide = true)]
+    CheckStore { url: String },
     /// Lists the settings of `submit --conf` and what they mean.
     Settings,
     /// Writes TPC-H or TPC-DS tables as Parquet files.
@@ -127,7 +137,7 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
             // Descriptors are taken over before anything else opens one.
             let launch: DriverLaunch = launch::document(launch_fd)?;
             // SAFETY: the only other thread waits for this one.
-            unsafe { kerberos::use_tokens(&launch.conf, &launch.scratch_dir) }?;
+            unsafe { kerberos::use_login(&launch.conf, &launch.scratch_dir) }?;
             log_to_stderr(&format!("warn,{}=info", driver::progress::LOG));
             firesteel_os::die_with_parent()?;
             let run = driver::run(&launch, |launch, script, attached| {
@@ -144,7 +154,7 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
         Command::Python { launch_fd, .. } => {
             let launch: firesteel_common::PythonLaunch = launch::document(launch_fd)?;
             // SAFETY: the only other thread waits for this one.
-            unsafe { kerberos::use_tokens(&launch.application.conf, &launch.application.scratch_dir) }?;
+            unsafe { kerberos::use_login(&launch.application.conf, &launch.application.scratch_dir) }?;
             log_to_stderr("warn");
             firesteel_os::die_with_parent()?;
             until_the_end(spark::python::run(launch))?
@@ -153,7 +163,7 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
             let ready = ready_fd.map(launch::inherited).transpose()?;
             let launch: ExecutorLaunch = launch::document(launch_fd)?;
             // SAFETY: the only other thread waits for this one.
-            unsafe { kerberos::use_tokens(&launch.conf, &launch.scratch_dir) }?;
+            unsafe { kerberos::use_login(&launch.conf, &launch.scratch_dir) }?;
             log_to_stderr("info");
             let threads = launch.cores.max(1) as usize;
             freed.manage(launch.memory_mib);
@@ -180,9 +190,29 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
         }
         Command::KerberosLogin { tokens } => {
             let conf = serde_json::from_reader(std::io::stdin())?;
+            // SAFETY: the only other thread waits for this one.
+            unsafe { kerberos::use_login(&conf, &std::env::temp_dir()) }?;
             serde_json::to_writer(
                 std::io::stdout(),
                 &runtime(1)?.block_on(kerberos::log_in(&conf, tokens))?,
+            )?;
+            Ok(0)
+        }
+        Command::AwsLogin { lend } => {
+            let options = Settings::parse(&serde_json::from_reader(std::io::stdin())?)?.store_options;
+            let login = runtime(1)?.block_on(store::submitter::log_in(options, lend))?;
+            login.failures.iter().for_each(|failure| eprintln!("{failure}"));
+            serde_json::to_writer(std::io::stdout(), &(login.settings, login.expires_at))?;
+            Ok(0)
+        }
+        Command::CheckStore { url } => {
+            let conf = serde_json::from_reader(std::io::stdin())?;
+            // SAFETY: the only other thread waits for this one.
+            unsafe { kerberos::use_login(&conf, &std::env::temp_dir()) }?;
+            let options = Settings::parse(&conf)?.store_options_here();
+            serde_json::to_writer(
+                std::io::stdout(),
+                &runtime(2)?.block_on(store::doctor::examine(&url, options)),
             )?;
             Ok(0)
         }
@@ -233,7 +263,7 @@ fn abort_uploads_when_terminated() -> std::io::Result<()> {
 
 fn log_to_stderr(default: &str) {
     let filter = tracing_subscriber::EnvFilter::try_from_default_env().unwrap_or_else(|_| {
-        tracing_subscriber::EnvFilter::new(format!("{default},hdfs_native=error,hadoop_native=error"))
+        tracing_subscriber::EnvFilter::new(format!("{default},hdfs_native=error,hadoop_native=error,aws_config=off,aws_smithy_runtime=off,aws_runtime=off"))
     });
     let colours = std::io::IsTerminal::is_terminal(&std::io::stderr());
     tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).with_ansi(colours).init();

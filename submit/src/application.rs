@@ -4,6 +4,7 @@ use crate::cli::commands;
 use crate::exit::Failure;
 use crate::file_uris::{on_worker, split_alias};
 use crate::pyspark;
+use crate::run::Use;
 use crate::spark_commands::SparkCommand;
 use firesteel_common::conf_lines::{self, ConfLines};
 use firesteel_common::text::{self, NotText};
@@ -84,25 +85,24 @@ impl Application {
         self.path.as_os_str().is_empty() && self.resource == GATEWAY
     }
 
-    /// Whether it is a script with something in S3. What a program does nobody can tell.
-    pub fn names_s3(&self) -> bool {
-        let text = match &self.work {
-            Work::Script { text } => text.to_ascii_lowercase(),
-            Work::Program { .. }
-                if self.kind().is_interactive()
-                    || self.is_gateway()
-                    || self.kind().is_jar()
-                    || on_worker(&self.path).is_some() =>
-            {
-                return true;
+    /// Whether it uses the store whose addresses `names` finds in a text. A program of its own kind gets no login unasked.
+    pub fn use_of(&self, names: fn(&str) -> bool) -> Use {
+        match &self.work {
+            Work::Script { text } if names(&text.to_ascii_lowercase()) => Use::Named,
+            Work::Program { program, files, .. } if program.pyspark.is_some() => {
+                let sources = files.iter().chain([&self.path]).filter(|path| path.is_file());
+                let mut texts =
+                    sources.filter_map(|path| beginning(path).ok()).chain([program.arguments.concat()]);
+                // What is in an archive cannot be seen from here.
+                let has_archive = files.iter().any(|path| {
+                    path.extension()
+                        .is_some_and(|end| ["zip", "egg", "whl", "jar"].iter().any(|own| end == *own))
+                });
+                if has_archive || texts.any(|text| names(&text)) { Use::Named } else { Use::Possible }
             }
-            Work::Program { program, .. } if program.pyspark.is_some() => {
-                beginning(&self.path).unwrap_or_default() + &program.arguments.concat()
-            }
-            Work::Program { .. } => return false,
-            Work::Shell => return true,
-        };
-        crate::keys::names_s3(&text)
+            Work::Script { .. } | Work::Program { .. } => Use::No,
+            Work::Shell => Use::Possible,
+        }
     }
 
     /// The script or program first, then its files. Those on the workers are left out.
@@ -454,7 +454,10 @@ mod tests {
 
     #[test]
     fn only_scripts_with_something_in_s3_name_it() {
-        let of = |work| Application { path: "x".into(), resource: "x".into(), work }.names_s3();
+        let of = |work| {
+            Application { path: "x".into(), resource: "x".into(), work }.use_of(crate::keys::names_s3)
+                > Use::No
+        };
         let script = |text: &str| of(Work::Script { text: text.into() });
         assert!(script("CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION 'S3://b/t/'"));
         assert!(script("COPY t TO 's3a://b/t/'") && !script("SELECT 's3' FROM 'gs://b/t'"));

@@ -31,9 +31,13 @@ pub fn expiry(
 
 /// Whether a script or a setting has an address in S3, or names a metastore, whose tables may be there.
 pub fn names_s3(text: &str) -> bool {
-    ["s3://", "s3a://", ".amazonaws.com/", "thrift://", "AWSGlueDataCatalog", "GlueCatalog"]
+    ["s3://", "s3a://", ".amazonaws.com/", "thrift://", "AWSGlueDataCatalog", "GlueCatalog", "msk.auth.iam"]
         .iter()
         .any(|part| text.contains(part))
+}
+
+pub fn names_google(text: &str) -> bool {
+    text.contains("gs://")
 }
 
 #[cfg(test)]

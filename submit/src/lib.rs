@@ -107,6 +107,16 @@ fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
             let sources = sources(&common, &submission)?;
             block_on(commands::syncs::run(common, submission, sources, script, output))
         }
+        Some(Command::Doctor { url: Some(url), conf }) => {
+            // With the settings of a Spark job, Hadoop's files among them.
+            submission.conf.extend(conf);
+            submission.conf.extend(submission.foreign.kerberos_settings());
+            submission.spark_command = Some(SparkCommand::Submit);
+            submission.dialect = Some("spark".to_owned());
+            let sources = sources(&common, &submission)?;
+            let settings = settings::resolve(&common, &submission, &sources, ApplicationKind::Sql, "doctor")?;
+            commands::check_store(&url, settings.spec.conf)
+        }
         Some(command) => {
             let sources = sources(&common, &submission)?;
             let url = settings::resolve_master(&common, &sources)?;
@@ -119,6 +129,7 @@ fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
 
 fn submit(common: Common, mut submission: Submission, started: Instant) -> Result<Exit, Failure> {
     let mut ignored_flags = submission.foreign.check(submission.is_jar())?;
+    submission.conf.extend(submission.foreign.kerberos_settings());
     let mut application = application::of(&submission)?;
     if application.kind().uses_spark_connect() {
         follow_file_settings(&common, &mut submission)?;
@@ -177,7 +188,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     let (mut settings, mut for_s3_warehouse) = (resolve(&sources)?, None);
     let local = settings.make_local(machine)?;
     // Masters and workers are given no keys that nobody needs there.
-    if local.is_none() && !application.names_s3() && !sources.aws.is_empty() {
+    if local.is_none() && application.use_of(keys::names_s3) == run::Use::No && !sources.aws.is_empty() {
         sources.aws.clear();
         let with_keys = std::mem::replace(&mut settings, resolve(&sources)?);
         for_s3_warehouse = application.kind().needs_executors().then_some(with_keys);

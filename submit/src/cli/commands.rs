@@ -186,8 +186,15 @@ pub enum Command {
         /// The id, or an unambiguous start or end of it
         id: Option<String>,
     },
-    /// Look for what is wrong with this machine, the masters and the workers
-    Doctor,
+    /// Look for what is wrong with this machine, the masters and the workers, or with the access to a store
+    Doctor {
+        /// A path in a store, such as s3://BUCKET/PATH: says where that is, who asks, and which right is missing. It writes two
+        /// hidden files there, and deletes them
+        url: Option<String>,
+        /// A setting for that store, as a submission would have it
+        #[arg(short, long, value_name = "KEY=VALUE", requires = "url")]
+        conf: Vec<String>,
+    },
     /// The settings that there are, and those that a submission would have
     Config {
         #[command(subcommand)]
@@ -342,7 +349,7 @@ impl Command {
             Self::Workers { .. } => "workers",
             Self::Queues { .. } => "queues",
             Self::Ui { .. } => "ui",
-            Self::Doctor => "doctor",
+            Self::Doctor { .. } => "doctor",
             Self::Config { .. } => "config",
             Self::Completion { .. } => "completion",
             Self::Man => "man",

@@ -182,8 +182,6 @@ impl ForeignFlags {
 
         let refused = [
             ("proxy-user", &self.proxy_user, USER),
-            ("principal", &self.principal, USER),
-            ("keytab", &self.keytab, USER),
             (
                 "remote",
                 &self.remote,
@@ -202,6 +200,14 @@ impl ForeignFlags {
         ];
         let given = ignored.iter().filter(|(_, is_given)| *is_given);
         Ok(given.map(|(flag, _)| (*flag).to_owned()).collect())
+    }
+
+    /// `--principal` and `--keytab`, as arguments of `--conf`.
+    pub fn kerberos_settings(&self) -> Vec<String> {
+        let setting = |(name, value): (&str, &Option<OsString>)| {
+            Some(format!("spark.kerberos.{name}={}", value.as_ref()?.to_string_lossy()))
+        };
+        [("principal", &self.principal), ("keytab", &self.keytab)].into_iter().filter_map(setting).collect()
     }
 
     /// The flags for the JVM of a jar, as arguments of `--conf`.

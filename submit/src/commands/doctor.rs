@@ -5,11 +5,15 @@ use crate::display::{duration, now_ms, one_line, plural};
 use crate::exit::{Exit, Failure};
 use crate::master::Cluster;
 use crate::output::print;
+use crate::run::{Use, add_aws, engine_call, kerberos};
 use crate::security::Security;
 use firesteel_common::MasterUrl;
+use firesteel_common::store_check::{Finding, Verdict};
 use firesteel_proto::channel::authority;
-use firesteel_proto::v1::{DiskSpace, ListMembersResponse};
+use firesteel_proto::v1::{DiskSpace, ListMembersResponse, WorkerInfo};
 use firesteel_security::{ClientTls, EXPIRED, RENEW_DAYS, RENEW_WITHIN, refusal};
+use std::collections::BTreeMap;
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::net::TcpStream;
@@ -49,6 +53,39 @@ pub async fn run(cluster: &Cluster, url: &MasterUrl, security: &Security) -> Res
     if any_master {
         masters_and_workers(cluster, security, &mut checks).await;
     }
+    report(checks)
+}
+
+/// `submit doctor URL`, which needs no cluster.
+pub fn check_store(url: &str, mut conf: BTreeMap<String, String>) -> Result<Exit, Failure> {
+    if firesteel_common::gives_access(url) {
+        return Err(
+            Failure::usage("the address has a password or a signature").hint("give the login as settings")
+        );
+    }
+    kerberos::log_in(&mut conf, false)?;
+    add_aws(&mut conf, Use::Possible, false);
+
+    let failed = |why: &str| {
+        Failure::new(Exit::ApplicationFailed, format!("the store cannot be looked at: {}", one_line(why)))
+    };
+    let answer = engine_call::ask::<Vec<Finding>>(&["check-store", "--", url], &conf)
+        .map_err(|error| failed(&error.to_string()))?;
+    let findings = answer.value.ok_or_else(|| failed(answer.complaints.trim_start_matches("error: ")))?;
+
+    let check = |Finding { what, verdict, how, hint }| {
+        let hint = one_line(&hint).leak();
+        let outcome = match verdict {
+            Verdict::Good => Outcome::Good(how),
+            Verdict::Warning => Outcome::Warning(how, hint),
+            Verdict::Bad => Outcome::Bad(how, hint),
+        };
+        Check { what, outcome }
+    };
+    report(findings.into_iter().map(check).collect())
+}
+
+fn report(checks: Vec<Check>) -> Result<Exit, Failure> {
     let mut bad = 0;
     for Check { what, outcome } in checks {
         match outcome {
@@ -134,6 +171,42 @@ fn owners(members: &ListMembersResponse) -> Outcome {
     )
 }
 
+/// Whether a script can read the warehouse's files around the grants, as with pandas.
+fn grants(warehouse: &str, workers: &[&WorkerInfo]) -> Outcome {
+    if warehouse.contains("://") && !warehouse.starts_with("file:") {
+        return Outcome::Warning(
+            "the warehouse is in a store, where a script reads and writes all that its keys or its worker's login may".to_owned(),
+            "grants only prevent mistakes there; give each team keys that the store's policy limits to its databases",
+        );
+    }
+
+    let hides_files = |worker: &WorkerInfo| {
+        worker.sandbox.as_ref().is_some_and(|sandbox| sandbox.label.contains("namespaces"))
+    };
+    let open =
+        Vec::from_iter(workers.iter().filter(|worker| !hides_files(worker)).map(|worker| worker.id.as_str()));
+    if !open.is_empty() {
+        return Outcome::Warning(
+            format!(
+                "scripts can open the files of all tables on {}, without mount namespaces",
+                open.join(", ")
+            ),
+            "give those workers the right to make namespaces: their logs say what they lack",
+        );
+    }
+
+    let path = warehouse.trim_start_matches("file:");
+    if std::fs::metadata(path).is_ok_and(|found| found.permissions().mode() & 0o001 != 0) {
+        return Outcome::Warning(
+            format!(
+                "every user of this machine can enter {path}, and so can the scripts of client and local mode"
+            ),
+            "let only the workers' user enter it, with chmod o-rwx, and submit in cluster mode",
+        );
+    }
+    Outcome::Good("sandboxes hide the tables that exist when an application starts".to_owned())
+}
+
 fn disk_space(disk: &DiskSpace) -> Outcome {
     const HINT: &str = "free space there, or give that directory a larger disk";
     if disk.is_full() {
@@ -209,6 +282,9 @@ async fn masters_and_workers(cluster: &Cluster, security: &Security, checks: &mu
             n => Outcome::Good(format!("{} alive", plural(n, "worker"))),
         },
     );
+    if security.authorities.is_some() && members.protects_data && !members.warehouse.is_empty() {
+        check("grants", grants(&members.warehouse, &alive));
+    }
     let to_workers = security.to_workers();
     for worker in alive {
         let what = format!("worker {}", worker.id);

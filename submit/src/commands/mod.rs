@@ -20,6 +20,7 @@ mod wait;
 mod workers;
 
 pub use config::{list as list_config, show as show_config};
+pub use doctor::check_store;
 pub use manual::{completion, man};
 
 use crate::cli::Command;
@@ -59,7 +60,7 @@ pub async fn run(command: Command, url: MasterUrl, security: Security, quiet: bo
         Command::Standing { output, action } => standing::run(&cluster, action, output).await,
         Command::Queues { output, action } => queues::run(&cluster, action, output).await,
         Command::Ui { id } => ui(&cluster, id.as_deref()).await,
-        Command::Doctor => doctor::run(&cluster, &url, &security).await,
+        Command::Doctor { .. } => doctor::run(&cluster, &url, &security).await,
         Command::Masters { output, action: None } => {
             masters::list(&cluster, output.unwrap_or_default()).await
         }

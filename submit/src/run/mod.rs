@@ -1,15 +1,19 @@
 //! A submission, from the resolved settings to the exit code.
 
 mod client;
+mod cloud_logins;
 mod cluster;
 mod driver;
 mod dry_run;
-mod kerberos;
+pub mod engine_call;
+pub mod kerberos;
 mod local;
 mod presence;
 mod scratch;
 mod shell;
 mod submission;
+
+pub use cloud_logins::{Use, add_aws};
 
 use crate::application::Application;
 use crate::display;
@@ -156,6 +160,35 @@ impl Run {
         spec.validate().map_err(Failure::usage)
     }
 
+    async fn add_cloud_logins(&mut self, is_for_cluster: bool) {
+        let mut places = Vec::from_iter(self.settings.spec.conf.values().cloned());
+        let has_login = |name: &str| {
+            std::env::home_dir().is_some_and(|home| home.join(name).exists())
+                || std::env::vars_os().any(|(name, _)| {
+                    ["AWS_", "GOOGLE_"].iter().any(|start| name.to_string_lossy().starts_with(start))
+                })
+        };
+        if is_for_cluster
+            && self.application.kind().needs_executors()
+            && [".aws", ".config/gcloud"].into_iter().any(has_login)
+        {
+            places.extend(self.warehouse().await);
+        }
+        let usage = |names: fn(&str) -> bool| match places.iter().any(|place| names(place)) {
+            true => Use::Named,
+            false => self.application.use_of(names),
+        };
+        let (of_aws, of_google) = (usage(keys::names_s3), usage(keys::names_google));
+
+        let spec = &mut self.settings.spec;
+        // In local mode no secret leaves the machine, whatever the script names.
+        let of_aws = if is_for_cluster { of_aws } else { Use::Possible };
+        add_aws(&mut spec.conf, of_aws, is_for_cluster && spec.deploy_mode == DeployMode::Cluster);
+        if is_for_cluster {
+            cloud_logins::add_google(&mut spec.conf, of_google);
+        }
+    }
+
     /// The one that its settings name, or else the cluster's; empty if there is none.
     async fn warehouse(&self) -> Result<String, Failure> {
         let names = ["spark.sql.warehouse.dir", CLUSTER_WAREHOUSE.about.name];
@@ -175,12 +208,14 @@ impl Run {
     pub async fn run(mut self) -> Result<Exit, Failure> {
         self.complete().await?;
         // In local mode the engine has the ticket itself.
-        kerberos::log_in(&mut self.settings.spec.conf, matches!(self.manager, Manager::Cluster(_)));
+        let is_for_cluster = matches!(self.manager, Manager::Cluster(_));
+        kerberos::log_in(&mut self.settings.spec.conf, is_for_cluster)?;
+        self.add_cloud_logins(is_for_cluster).await;
         let is_standing = self.settings.every.is_some() || self.settings.always;
         if is_standing && self.settings.spec.conf.contains_key(firesteel_common::hadoop::DELEGATION_TOKENS) {
             crate::exit::warn(
                 "its delegation tokens expire, usually after a day",
-                "submit it again before that",
+                "give --principal and --keytab, with which it logs in by itself",
             );
         }
 

@@ -1,6 +1,7 @@
 //! How S3 is reached, as the environment tells other programs.
 
 use super::Property;
+use firesteel_common::aws::PROFILE;
 use firesteel_common::settings::STORE;
 use std::collections::BTreeMap;
 
@@ -25,7 +26,13 @@ pub fn environment(look_up: impl Fn(&str) -> Option<String>) -> Vec<Property> {
     let ignored =
         look_up("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS").is_some_and(|v| v.eq_ignore_ascii_case("true"));
     let counts = |variable: &&&str| !(ignored && variable.starts_with("AWS_ENDPOINT_URL"));
-    VARIABLES.iter().filter(counts).filter_map(set).collect()
+    let profile = look_up("AWS_PROFILE").filter(|name| !name.is_empty());
+    let profile = profile.map(|value| Property {
+        key: format!("{STORE}{PROFILE}"),
+        value,
+        origin: "AWS_PROFILE".to_owned(),
+    });
+    VARIABLES.iter().filter(counts).filter_map(set).chain(profile).collect()
 }
 
 /// What of S3 comes from one place: a key opens nothing with another one's secret.
@@ -41,7 +48,7 @@ impl Part {
     fn of(property: &Property) -> Option<Self> {
         let option = property.key.strip_prefix(STORE)?.to_ascii_lowercase();
         match option.strip_prefix("aws_").unwrap_or(&option) {
-            "access_key_id" | "secret_access_key" | "session_token" | "token" => Some(Self::Key),
+            "access_key_id" | "secret_access_key" | "session_token" | "token" | PROFILE => Some(Self::Key),
             "region" | "default_region" => Some(Self::Region),
             "endpoint" | "endpoint_url" | "endpoint_url_s3" => Some(Self::Endpoint),
             "allow_http" => Some(Self::AllowHttp),
