@@ -7,6 +7,7 @@ mod backups;
 mod cached;
 mod catalog;
 mod ci;
+mod clouds;
 mod cluster_warehouse;
 mod commits;
 mod console;

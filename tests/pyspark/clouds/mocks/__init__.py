@@ -1,0 +1,1 @@
+"""Strict stand-ins for the providers' servers, written from their API references. All listen on loopback."""
