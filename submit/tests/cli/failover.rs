@@ -161,7 +161,6 @@ async fn a_leader_that_hands_over_during_a_submission_names_the_next() {
     let (a, b) = (Fake::start().await, Fake::start().await);
     let directory = Directory::new();
     b.lead(7);
-    // It is asked who leads once, and then does not any more.
     a.lose_the_lead_to(&b);
     let program = start(&a.url(), &directory, &["--detach"]);
     b.submitted().await;

@@ -137,7 +137,7 @@ impl Fake {
         *self.state.role.lock().unwrap() = WhoLeadsResponse { leader, ticket: 40, ..Default::default() };
     }
 
-    /// Says once more that it leads, and from then on that `leader` does.
+    /// Says that it leads until it gets a request for the leader, and from then on that `leader` does.
     pub fn lose_the_lead_to(&self, leader: &Fake) {
         *self.state.next_leader.lock().unwrap() = Some(leader.address.to_string());
     }
@@ -208,6 +208,9 @@ impl State {
     }
 
     fn must_lead(&self) -> Result<(), Status> {
+        if let Some(leader) = self.next_leader.lock().unwrap().take() {
+            *self.role.lock().unwrap() = WhoLeadsResponse { leader, ..Default::default() };
+        }
         if self.dead.load(Ordering::Relaxed) {
             return Err(dying());
         }
@@ -560,12 +563,7 @@ impl State {
 #[tonic::async_trait]
 impl Masters for State {
     async fn who_leads(&self, _: Request<WhoLeadsRequest>) -> Answer<WhoLeadsResponse> {
-        let mut role = self.role.lock().unwrap();
-        let answer = role.clone();
-        if let Some(leader) = self.next_leader.lock().unwrap().take() {
-            *role = WhoLeadsResponse { leader, ..Default::default() };
-        }
-        Ok(Response::new(answer))
+        Ok(Response::new(self.role.lock().unwrap().clone()))
     }
 
     async fn list_members(&self, _: Request<ListMembersRequest>) -> Answer<ListMembersResponse> {
