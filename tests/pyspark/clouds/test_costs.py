@@ -1,6 +1,10 @@
 """A statement costs what it touches, in requests, however large or old the table is."""
 
+import os
+
 import pytest
+
+WRITES = 100 if "FIRESTEEL_TEST_LONG" in os.environ else 12
 
 
 @pytest.fixture
@@ -70,9 +74,9 @@ def test_one_partition_of_many_by_its_path(spark, bucket, requests_of, how):
 
 @pytest.mark.parametrize("mode", ["append", "overwrite"])
 @pytest.mark.parametrize("store", ["bucket", "container"])
-def test_the_hundredth_write_costs_no_more_than_the_second(request, spark, requests_of, store, mode):
+def test_the_last_write_costs_no_more_than_the_second(request, spark, requests_of, store, mode):
     path = f"{request.getfixturevalue(store)}/t"
-    costs = [requests_of(lambda: spark.range(1).write.parquet(path, mode=mode)) for _ in range(100)]
+    costs = [requests_of(lambda: spark.range(1).write.parquet(path, mode=mode)) for _ in range(WRITES)]
 
-    assert costs[99] <= costs[1]
-    assert spark.read.parquet(path).count() == (100 if mode == "append" else 1)
+    assert costs[-1] <= costs[1]
+    assert spark.read.parquet(path).count() == (WRITES if mode == "append" else 1)

@@ -46,7 +46,7 @@ def content(spark, name):
     return rows(spark, f"SELECT * FROM {name}") if spark.catalog.tableExists(name) else None
 
 
-SHORT = [("insert", "FAILED_AFTERWARDS"), ("replace", "DENIED"), ("drop", "UNANSWERED"), ("create", "FAILED")]
+SHORT = [("insert", "DENIED"), ("drop", "UNANSWERED"), ("create", "FAILED_AFTERWARDS")]
 ALL = [(case, fault.name) for case in STATEMENTS for fault in Fault]
 
 

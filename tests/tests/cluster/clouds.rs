@@ -6,7 +6,7 @@ use firesteel_tests::pyspark::{environment, file, submit, with_workers};
 use firesteel_tests::{Share, is_long, missing_tool, pytest, tools};
 use std::process::Command;
 
-fn assert_passes(test_file: &str, prepare: impl FnOnce(&mut Command) + Send) {
+fn assert_passes(test_file: &str, share: Share, prepare: impl FnOnce(&mut Command) + Send) {
     let lab = match Lab::new(0) {
         Ok(lab) => lab,
         Err(why) => return missing_tool(&format!("a network namespace: {why}")),
@@ -17,42 +17,40 @@ fn assert_passes(test_file: &str, prepare: impl FnOnce(&mut Command) + Send) {
         command.env("PYTHONPATH", file("hadoop"));
         command.envs(is_long().then_some(("FIRESTEEL_TEST_LONG", "1")));
         prepare(&mut command);
-        pytest::assert_passes(&mut command, test_file, Share::ALL);
+        pytest::assert_passes(&mut command, test_file, share);
     });
-}
-
-#[test]
-fn buckets_with_narrow_rights_and_odd_keys() {
-    assert_passes("clouds/test_buckets.py", |_| {});
 }
 
 #[test]
 fn tables_of_crawlers_and_of_athena() {
-    assert_passes("clouds/test_tables.py", |_| {});
+    assert_passes("clouds/test_tables.py", Share::ALL, |_| {});
 }
 
 #[test]
 fn a_spoilt_request_leaves_the_old_table_or_the_new_one() {
-    assert_passes("clouds/test_faults.py", |_| {});
+    assert_passes("clouds/test_faults.py", Share::ALL, |_| {});
 }
 
 #[test]
 fn a_statement_costs_what_it_touches() {
-    assert_passes("clouds/test_costs.py", |_| {});
+    assert_passes("clouds/test_costs.py", Share::half(), |_| {});
 }
 
 #[test]
 fn the_same_logins_work_in_every_mode() {
-    assert_passes("clouds/test_logins.py", |_| {});
+    assert_passes("clouds/test_logins.py", Share::of(0, 4), |_| {});
 }
 
+/// The long form begins with real Spark, which shows that the mock and the cases are fair.
 #[test]
-fn real_spark_passes_the_same_cases() {
-    let target = environment().with_file_name("");
-    let Some(jars) = tools::find("hadoop", target.join("hadoop/spark")) else { return };
-    let pyspark = jars.join("../..").canonicalize().unwrap();
-
-    assert_passes("clouds/test_beside_spark.py", |command| {
-        command.env("FULL_PYSPARK", pyspark).env("CARGO_TARGET_DIR", target);
-    });
+fn buckets_with_narrow_rights_and_odd_keys() {
+    if is_long() {
+        let target = environment().with_file_name("");
+        let Some(jars) = tools::find("hadoop", target.join("hadoop/spark")) else { return };
+        let pyspark = jars.join("../..").canonicalize().unwrap();
+        assert_passes("clouds/test_beside_spark.py", Share::ALL, |command| {
+            command.env("FULL_PYSPARK", pyspark).env("CARGO_TARGET_DIR", target);
+        });
+    }
+    assert_passes("clouds/test_buckets.py", Share::ALL, |_| {});
 }

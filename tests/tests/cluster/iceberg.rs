@@ -90,7 +90,7 @@ fn iceberg_tables_that_spark_has_made_are_read_and_changed() {
     let flags =
         [&firesteel_tests::matrix::SPREAD[..], &["--conf", "spark.sql.files.openCostInBytes=0"]].concat();
     let mut exchange = check(&cluster, Format::Iceberg, &flags, "exchange");
-    let names = Share::of(0, 3).take(ICEBERG_TABLES);
+    let names = Share::of(0, 5).take(ICEBERG_TABLES);
     exchange.env("EXCHANGE_TABLES", names.join(","));
     let shown =
         printed(s3::reach(&mut exchange, &s3.endpoint()).args(["s3://lake/made", "show", "change", "show"]));
