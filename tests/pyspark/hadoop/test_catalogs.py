@@ -335,7 +335,7 @@ def test_partitions_in_several_stores_and_formats(spark, ours, theirs, t, tmp_pa
     [
         ("STORED AS SEQUENCEFILE", "SequenceFile"),
         ("USING parquet", "collation"),
-        ("ROW FORMAT SERDE 'org.apache.hadoop.hive.serde2.OpenCSVSerde'", "OpenCSVSerde"),
+        ("STORED AS RCFILE", "RCFile"),
         ("USING parquet CLUSTERED BY (n) INTO 2 BUCKETS", "bucketed"),
     ],
 )

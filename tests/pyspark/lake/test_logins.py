@@ -109,7 +109,7 @@ def test_each_object_is_encrypted_and_keys_are_reused(spark):
 
 
 def test_a_role_that_is_denied_is_named(spark):
-    with pytest.raises(PySparkException, match=r"assumed\.role\.arn.*AccessDenied"):
+    with pytest.raises(PySparkException, match=r"cannot assume the role denied.*AccessDenied"):
         spark.range(2).write.parquet("s3a://denied/t")
 
 

@@ -100,13 +100,15 @@ impl Table {
         let name =
             |(at, partition)| format!("{partition}/part-{at}-{id}.csv").trim_start_matches('/').to_owned();
         let files = partitions.iter().enumerate().map(name).collect();
+        let names_outermost = matches!(&overwrite, OverwriteScope::Within(names)
+            if partitions.iter().all(|partition| partition.starts_with(&names.join("/"))));
         let write = DirectoryWrite {
             id,
             overwrite,
             if_exists,
             success_marker: true,
             has_exact_names: false,
-            names_outermost: true,
+            names_outermost,
             relocated: Default::default(),
         };
         let target = DirectoryTarget { store: self.url.clone(), path: self.path.clone(), write };

@@ -72,6 +72,7 @@ fn followed_options_are_read() {
         "../lakes",
         "../session",
         "../connectors",
+        "../../libraries/types",
     ]);
     let is_unread = |row: &&FormatOption| {
         row.class == Class::Followed && !read.contains(row.name.to_lowercase().trim_end_matches('*'))
