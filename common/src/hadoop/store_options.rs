@@ -1,6 +1,7 @@
 //! From Hadoop's settings to the options of one store.
 
 use super::{STORE_OPTION, Settings, azure, google, rule, s3};
+use crate::aws;
 use crate::key_table::KeyClass;
 use std::fmt::Write;
 
@@ -33,6 +34,33 @@ impl StoreAddress<'_> {
         }
         let name = name.strip_suffix(&format!(".{}", self.host)).filter(|_| self.scope == "azure")?;
         Some(name.strip_suffix(&format!(".{}", self.user)).unwrap_or(name).to_owned())
+    }
+
+    /// Whether both reach the same server, however they spell it.
+    pub fn is_same_server(&self, one: &StoreSettings, other: &StoreSettings) -> bool {
+        let server = |settings: &StoreSettings| -> Vec<String> {
+            let parts = match self.scope {
+                // AWS sends a request on to its bucket's region.
+                "s3" | "oss" => vec![settings.s3_endpoint().filter(|endpoint| !aws::is_amazons(endpoint))],
+                "azure" => {
+                    let account = settings.option(&["azure_storage_account_name", "account_name"]);
+                    vec![settings.azure_endpoint(), account.filter(|_| self.user.is_empty())]
+                }
+                "gcs" => {
+                    let named = settings.option(&["google_base_url", "base_url"]);
+                    vec![named.filter(|url| !url.ends_with("//storage.googleapis.com"))]
+                }
+                _ => Vec::new(),
+            };
+            parts.iter().map(|part| part.unwrap_or_default().trim_end_matches('/').to_lowercase()).collect()
+        };
+        // Of HDFS. A NameNode or a mount point may be added.
+        let mut addresses = one.options.iter().filter(|(name, _)| {
+            let parts =
+                ["rpc-address", "mounttable"].map(|part| format!("{part}.{}.", self.host.to_lowercase()));
+            self.scope == "hdfs" && parts.iter().any(|part| name.to_lowercase().contains(part))
+        });
+        server(one) == server(other) && addresses.all(|address| other.options.contains(address))
     }
 
     /// `all` are the application's options of stores.
@@ -98,16 +126,6 @@ impl StoreSettings {
 
     pub(crate) fn hadoop(&self, name: &str) -> Option<&str> {
         self.of_hadoop.get(name).map(String::as_str)
-    }
-
-    /// The options that say which server this is.
-    pub fn server(&self) -> Vec<&(String, String)> {
-        let names_server = |name: &str| {
-            let is_of_login = ["sts", "metadata", "msi", "identity"].iter().any(|part| name.contains(part));
-            let parts = ["endpoint", "base_url", "account_name", "rpc-address", "mounttable"];
-            parts.iter().any(|part| name.contains(part)) && !is_of_login
-        };
-        self.options.iter().filter(|(name, _)| names_server(name)).collect()
     }
 }
 

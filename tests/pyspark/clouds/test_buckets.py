@@ -49,6 +49,19 @@ def test_keys_are_set_and_changed_in_a_running_session(spark, bucket):
         assert spark.read.csv(f"{bucket}/t").repartition(2).collect() == [("1",)]
 
 
+def test_a_bucket_that_was_used_keeps_its_server(spark, sql, s3, glue, bucket):
+    write_and_read(sql, f"{bucket}/t")
+    configure(spark, bucket, {"endpoint": f"{s3.url}/", "access.key": "new", "secret.key": secret_of("new")})
+    bucket.allows = lambda _action, _key, request: request.signer == "new"
+    write_and_read(sql, f"{bucket}/t")
+
+    configure(spark, bucket, {"endpoint": glue.url})
+    with pytest.raises(PySparkException, match="on another server"):
+        write_and_read(sql, f"{bucket}/t")
+    configure(spark, bucket, {"endpoint": s3.url})
+    write_and_read(sql, f"{bucket}/t")
+
+
 def test_an_azure_token_is_set_in_a_running_session(spark, sql, container):
     container.allows = lambda request: request.query.get("sig") == "mine"
     spark.conf.set(f"fs.azure.sas.{container.name}.other.dfs.core.windows.net", "sv=2024&sig=mine")

@@ -37,7 +37,7 @@ pub fn open(opening: &Opening<'_>) -> Result<Opened> {
     }
 
     // OneLake lists nothing when it is asked to begin at a name (apache/arrow-rs-object-store#695).
-    let is_azure_itself = opening.settings.server().iter().all(|(name, _)| name.ends_with("account_name"))
+    let is_azure_itself = opening.settings.azure_endpoint().is_none()
         && !opening.root.host_str().is_some_and(|host| host.ends_with(".fabric.microsoft.com"));
     Ok(Opened { copies: Copies::Later, lists_from_offset: is_azure_itself, ..Opened::plain(Arc::new(store)) })
 }

@@ -66,8 +66,7 @@ impl StoreFactory {
         address.settings(&self.changes.applied_to(&self.initial)).map_err(DataFusionError::Configuration)
     }
 
-    /// Also returns whether they are the latest. A store that has answered keeps its own, if the latest name another server.
-    fn settings(&self, root: &Url, grant: Option<&Grant>) -> Result<(StoreSettings, bool)> {
+    fn settings(&self, root: &Url, grant: Option<&Grant>) -> Result<StoreSettings> {
         let (_, store) = address_of(root)?;
         let settings = |mut options: Vec<(String, String)>| {
             options.extend(grant.into_iter().flat_map(|grant| vended_keys::options(grant, store.host)));
@@ -76,8 +75,14 @@ impl StoreFactory {
 
         let latest = settings(self.changes.applied_to(&self.initial))?;
         match self.changes.when_reached(root.as_str(), &self.initial).map(settings).transpose()? {
-            Some(earlier) if earlier.server() != latest.server() => Ok((earlier, false)),
-            _ => Ok((latest, true)),
+            Some(earlier) if !store.is_same_server(&earlier, &latest) => {
+                Err(DataFusionError::Configuration(format!(
+                    "this application has used {} on another server than its settings name now\nhint: set the endpoint back, and give \
+                 another bucket its own as fs.s3a.bucket.NAME.endpoint; or start a new application",
+                    address::shown(root, "")
+                )))
+            }
+            _ => Ok(latest),
         }
     }
 
@@ -87,7 +92,7 @@ impl StoreFactory {
         grant: Option<Arc<Grant>>,
     ) -> Result<(Opened, StoreSettings)> {
         let (kind, _) = address_of(root)?;
-        let (settings, are_latest) = self.settings(root, grant.as_deref())?;
+        let settings = self.settings(root, grant.as_deref())?;
         check_endpoints(&settings.options)?;
 
         let (changes, name) = (Arc::clone(&self.changes), root.to_string());
@@ -96,8 +101,7 @@ impl StoreFactory {
             settings: &settings,
             patience: &Patience::parse(&self.changes.applied_to(&self.initial))?,
             factory: self,
-            on_success: (are_latest && grant.is_none())
-                .then(|| OnSuccess(Arc::new(move || changes.note_reached(&name)))),
+            on_success: grant.is_none().then(|| OnSuccess(Arc::new(move || changes.note_reached(&name)))),
             vended: grant.map(|grant| VendedKeys { grant, factory: Arc::clone(self) }),
         };
         let opened = opening.open(kind).map_err(|error| {
