@@ -16,6 +16,8 @@ const REGION: [&str; 2] = ["aws_region", "region"];
 const DEFAULT_REGION: [&str; 2] = ["aws_default_region", "default_region"];
 
 const PROVIDERS: &str = "fs.s3a.aws.credentials.provider";
+/// Of the providers whose work is done here. A vendor may have put a prefix before them.
+const PACKAGES: [&str; 3] = ["org.apache.hadoop.", "com.amazonaws.", "software.amazon."];
 const ROLE: &str = "fs.s3a.assumed.role.";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -166,11 +168,17 @@ impl StoreSettings {
         }
 
         let mut chain = LoginChain::named(Vec::new());
-        for class in providers.split_terminator(',').filter_map(|class| class.trim().rsplit('.').next()) {
-            let is = |starts: &[&str]| starts.iter().any(|start| class.starts_with(start));
+        let mut last_resort = None;
+        for class in providers.split_terminator(',').map(str::trim) {
+            let (package, name) = class.rsplit_once('.').unwrap_or_default();
+            let is_known = PACKAGES.iter().any(|known| package.contains(known));
+            let is = |starts: &[&str]| is_known && starts.iter().any(|start| name.starts_with(start));
             if is(&["Anonymous"]) {
                 chain.may_be_anonymous = true;
                 break;
+            } else if is(&["TemporaryAWS"]) && self.option(&TOKEN).is_none() {
+                // S3A passes over it. Earlier releases signed with these keys.
+                last_resort = self.s3_keys()?;
             } else if is(&["SimpleAWS", "TemporaryAWS"]) {
                 chain.sources.extend(self.s3_keys()?);
             } else if is(&["EnvironmentVariable"]) {
@@ -201,6 +209,7 @@ impl StoreSettings {
             }
         }
 
+        chain.sources.extend(last_resort);
         if chain.sources.is_empty() && !chain.may_be_anonymous {
             return Err(format!(
                 "{PROVIDERS} names only providers whose keys are not given: fs.s3a.access.key and secret.key, or \

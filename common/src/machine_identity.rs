@@ -25,7 +25,10 @@ pub const LENT_GOOGLE_CREDENTIALS: &str = "hadoop.google.lent.credentials";
 
 /// Adds the variables as settings. An application with a login of its own for a cloud keeps that.
 pub fn add_to_conf(look_up: impl Fn(&str) -> Option<String>, conf: &mut BTreeMap<String, String>) {
-    let names_azures = |part: &str| conf.keys().any(|key| key.contains("azure") && key.contains(part));
+    // A login for one account takes the place of these variables when that account is opened.
+    let is_general = |key: &&String| !key.contains(".core.") && !key.contains(".fabric.");
+    let names_azures =
+        |part: &str| conf.keys().filter(is_general).any(|key| key.contains("azure") && key.contains(part));
     let has_azure_secret = names_azures("client") && names_azures("secret");
     let has_azure_client = names_azures("client");
     for name in VARIABLES {

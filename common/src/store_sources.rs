@@ -1,6 +1,7 @@
 //! S3's keys, endpoint and region can be given in three places. Hadoop's settings are for S3 alone, and win there over the general
 //! options, which come from `AWS_*` or `firesteel.store.aws_*`. A lake catalog's are for its own tables.
 
+use crate::aws::PROFILE;
 use crate::hadoop::STORE_OPTION;
 use crate::settings::STORE;
 use std::collections::BTreeMap;
@@ -70,11 +71,14 @@ impl Names {
 }
 
 /// Earlier releases took a catalog's settings for all of S3. So those of the first catalog still fill in what nothing else says,
-/// unless other keys show that another store is meant.
+/// unless other keys or a profile show that another store is meant.
 pub fn from_catalogs(conf: &Conf) -> Vec<(String, String)> {
     let Some(catalog) = conf.keys().find_map(|key| catalog_of(key)) else { return Vec::new() };
     let given_id = KEY_ID.given(conf);
-    if given_id.zip(KEY_ID.of_catalog(conf, catalog)).is_some_and(|(given, own)| given != own) {
+    let names_profile = conf.contains_key(&format!("{STORE}{PROFILE}"));
+    if names_profile
+        || given_id.zip(KEY_ID.of_catalog(conf, catalog)).is_some_and(|(given, own)| given != own)
+    {
         return Vec::new();
     }
 

@@ -107,10 +107,20 @@ fn the_providers_that_are_named_are_asked_in_their_order() {
         "aws_access_key_id=general aws_secret_access_key=s fs.s3a.access.key=of_s3a fs.s3a.secret.key=s";
     for (providers, expected) in [
         ("", &["of_s3a"][..]),
-        ("x.EnvironmentVariableCredentialsProvider,x.SimpleAWSCredentialsProvider", &["general", "of_s3a"]),
-        ("x.WebIdentityTokenFileCredentialsProvider", &["the web identity"]),
-        ("x.DefaultAWSCredentialsProviderChain", &["general"]),
-        ("x.IAMInstanceCredentialsProvider", &["the container's role", "the machine's role"]),
+        (
+            "com.amazonaws.auth.EnvironmentVariableCredentialsProvider,com.amazonaws.auth.SimpleAWSCredentialsProvider",
+            &["general", "of_s3a"],
+        ),
+        (
+            "org.apache.hadoop.fs.s3a.TemporaryAWSCredentialsProvider,com.amazonaws.auth.ContainerCredentialsProvider",
+            &["the container's role", "of_s3a"],
+        ),
+        ("com.amazonaws.auth.WebIdentityTokenFileCredentialsProvider", &["the web identity"]),
+        ("com.amazonaws.auth.DefaultAWSCredentialsProviderChain", &["general"]),
+        (
+            "com.amazonaws.auth.IAMInstanceCredentialsProvider",
+            &["the container's role", "the machine's role"],
+        ),
     ] {
         let store = bucket(&format!("{keys} fs.s3a.aws.credentials.provider={providers}"));
         assert_eq!(names(&store.s3_login().unwrap().sources), expected, "{providers}");
@@ -121,9 +131,15 @@ fn the_providers_that_are_named_are_asked_in_their_order() {
 #[test]
 fn a_login_that_cannot_work_is_refused_with_its_cause() {
     for (settings, cause) in [
-        ("fs.s3a.aws.credentials.provider=x.AssumedRoleCredentialProvider", "assumed.role.arn"),
-        ("fs.s3a.aws.credentials.provider=x.SimpleAWSCredentialsProvider", "fs.s3a.access.key"),
-        ("fs.s3a.aws.credentials.provider=com.example.Vault", "Vault"),
+        (
+            "fs.s3a.aws.credentials.provider=com.amazonaws.auth.AssumedRoleCredentialProvider",
+            "assumed.role.arn",
+        ),
+        (
+            "fs.s3a.aws.credentials.provider=com.amazonaws.auth.SimpleAWSCredentialsProvider",
+            "fs.s3a.access.key",
+        ),
+        ("fs.s3a.aws.credentials.provider=com.example.DefaultVaultProvider", "DefaultVaultProvider"),
         ("fs.s3a.access.key=a", "without its secret"),
     ] {
         let error = store(["s3", "", "b"], settings).and_then(|store| store.s3_login()).unwrap_err();
@@ -159,6 +175,7 @@ fn a_catalog_fills_in_only_what_nothing_else_says() {
     assert_eq!(from(""), ["lake", "https://there"]);
     assert_eq!(from("firesteel.store.aws_endpoint_url=here"), ["lake"]);
     assert!(from("firesteel.store.aws_access_key_id=other").is_empty());
+    assert!(from(&format!("{STORE}{}=team", aws::PROFILE)).is_empty());
 }
 
 #[test]
@@ -168,6 +185,39 @@ fn an_application_with_its_own_client_secret_gets_no_identity_of_the_pod() {
 
     assert!(!conf.contains_key(&format!("{STORE}azure_federated_token_file")));
     assert!(conf.contains_key(&format!("{STORE}aws_role_arn")));
+}
+
+#[test]
+fn a_login_for_one_account_leaves_the_others_the_identity_of_the_pod() {
+    let secret = format!("{STORE}hadoop.fs.azure.account.oauth2.client.secret.other.dfs.core.windows.net");
+    let mut conf = BTreeMap::from([(secret, "s".to_owned())]);
+    machine_identity::add_to_conf(|name| Some(name.to_owned()), &mut conf);
+
+    assert!(conf.contains_key(&format!("{STORE}azure_federated_token_file")));
+}
+
+#[test]
+fn a_named_sas_token_signs_and_not_the_key_of_the_account() {
+    let settings = "fs.azure.account.key=k fs.azure.account.auth.type=SAS fs.azure.sas.fixed.token=t";
+    assert_eq!(Vec::from_iter(options(["azure", "c", "h"], settings).unwrap().into_values()), ["t"]);
+}
+
+#[test]
+fn a_server_is_the_same_however_it_is_spelt() {
+    let address = StoreAddress { scope: "s3", user: "", host: "b" };
+    for (one, other, is_same) in [
+        (
+            "aws_endpoint_url=http://minio:9000",
+            "aws_endpoint_url=http://minio:9000 fs.s3a.endpoint=http://MinIO:9000/",
+            true,
+        ),
+        ("", "fs.s3a.endpoint=s3.amazonaws.com azure_endpoint=http://there", true),
+        ("", "fs.s3a.bucket.other.endpoint=minio", true),
+        ("", "fs.s3a.endpoint=minio", false),
+        ("fs.s3a.endpoint=minio:9000", "fs.s3a.endpoint=minio:9001", false),
+    ] {
+        assert_eq!(address.is_same_server(&bucket(one), &bucket(other)), is_same, "{one} and {other}");
+    }
 }
 
 #[test]

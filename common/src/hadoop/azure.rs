@@ -1,19 +1,33 @@
 //! The logins of Hadoop's file systems for Azure.
 
 use super::Settings;
-use super::store_options::{Options, required, set_option};
+use super::store_options::{Options, StoreSettings, required, set_option};
 
 /// Where AKS puts it.
 const TOKEN_FILE: &str = "/var/run/secrets/azure/tokens/azure-identity-token";
+
+impl StoreSettings {
+    pub fn azure_endpoint(&self) -> Option<&str> {
+        self.option(&["azure_storage_endpoint", "azure_endpoint", "endpoint"])
+    }
+}
 
 /// `object_store` takes the first login that it finds options for, so those of all others are removed.
 pub(super) fn translate(options: &mut Options, settings: &Settings) -> Result<(), String> {
     let setting = |name: &str| required(settings, &format!("fs.azure.account.{name}"));
     match setting("auth.type").unwrap_or("SharedKey").to_lowercase().as_str() {
         "oauth" => {}
-        "sharedkey" | "sas" => {
+        kind @ ("sharedkey" | "sas") => {
             if options.iter().any(|(name, _)| name.contains("sas_")) {
-                options.retain(|(name, _)| !name.ends_with("federated_token_file"));
+                let of_others = [
+                    "federated_token_file",
+                    "account_key",
+                    "storage_access_key",
+                    "master_key",
+                    "client_secret",
+                ];
+                let unwanted = if kind == "sas" { &of_others[..] } else { &of_others[..1] };
+                options.retain(|(name, _)| !unwanted.iter().any(|end| name.ends_with(end)));
             }
             return Ok(());
         }

@@ -200,6 +200,12 @@ def test_the_named_provider_signs_and_not_the_static_keys(machine, identities, b
     assert_signed_by(login(machine, identities), machine.submit(f"{bucket}/t", "client"), traffic)
 
 
+def test_a_named_profile_signs_and_not_the_keys_of_a_catalog(machine, identities, bucket, traffic):
+    machine.conf["spark.sql.catalog.ice.s3.access-key-id"] = "lake"
+    machine.conf["spark.sql.catalog.ice.s3.secret-access-key"] = secret_of("lake")
+    assert_signed_by(profile_with_keys(machine, identities), machine.submit(f"{bucket}/t"), traffic)
+
+
 def test_a_named_login_that_fails_is_not_replaced(machine, identities, bucket, traffic):
     web_identity(machine, identities)
     machine.file("token", "a-token-that-is-out-of-date")
