@@ -37,6 +37,7 @@ STATEMENTS = {
     "dynamic overwrite": (PARTITIONED, overwrite_dynamically, [[1, "a"], [3, "b"], [4, "c"]]),
     "replace": (PARTITIONED, replace, [["x", 1.5, "q"]]),
     "replace unpartitioned": ("USING parquet", replace_plain, [["x", 1.5]]),
+    "replace by empty": (PARTITIONED, "CREATE OR REPLACE TABLE {} (z INT) USING parquet", []),
     "drop": (PARTITIONED, "DROP TABLE {}", None),
     "delta insert": ("USING delta", f"INSERT INTO {{}} SELECT * FROM {NEW}", [*OLD, [3, "b"], [4, "c"]]),
 }
@@ -92,6 +93,15 @@ def test_a_replacement_that_lacks_a_right_keeps_the_rows(spark, sql, database, g
     with pytest.raises(PySparkException, match="AccessDenied"):
         replace(spark, "t")
     assert sql("SELECT * FROM t") == OLD
+
+
+def test_an_empty_replacement_that_may_not_delete_one_partition_leaves_no_part(sql, database, bucket):
+    sql(f"CREATE TABLE t {PARTITIONED} AS SELECT * FROM VALUES (1, 'a'), (2, 'b') AS old(id, p)")
+    bucket.allows = lambda action, key, _request: action != "DeleteObject" or "p=b" not in key
+
+    with pytest.raises(PySparkException, match="committed"):
+        sql("CREATE OR REPLACE TABLE t (z INT) USING parquet")
+    assert sql("SELECT * FROM t") == []
 
 
 def test_an_insert_that_may_not_add_partitions_leaves_no_file(sql, database, glue, bucket):

@@ -4,8 +4,12 @@ use super::entry::NewEntry;
 use super::write::{Destination, write_files};
 use crate::{FileConnector, lost_partitions};
 use firesteel_sources::catalog::{TableFiles, TableMetadata};
+use firesteel_sources::directory::{
+    self, Directory, DirectoryTarget, DirectoryWrite, IfExists, OverwriteScope,
+};
 use firesteel_sources::replacement::{FILE_TAG, announce, file_tag};
-use firesteel_sources::warehouse::{Storage, normalized};
+use firesteel_sources::write::{CatalogChange, commit_with_catalog};
+use firesteel_spark_files::place::Address;
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Table, TableName, exists, same_kind};
 use firesteel_spark_session::connector::{Connector, WriteMode, WriteRequest};
@@ -40,7 +44,7 @@ pub fn declare(cx: &StatementContext<'_>, new: TableDefinition) -> Result<(), Co
     }
 }
 
-/// The metastore is asked first: it may refuse, and deleted files cannot be brought back.
+/// The old files go by a commit without rows, so that a failure leaves all of them, and the old entry.
 fn replace_by_empty(
     cx: &StatementContext<'_>,
     name: &TableName,
@@ -49,19 +53,45 @@ fn replace_by_empty(
 ) -> Result<(), Condition> {
     let Some((metastore, entry)) = old.metastore() else { return Ok(()) };
     same_kind(entry, new)?;
-    let replaced = cx.in_catalog(metastore.replace_entry(Some(entry), new, &[]))?;
+    let Some(location) = new.managed_location().filter(|location| entry.managed_location() == Some(location))
+    else {
+        let replaced = cx.in_catalog(metastore.replace_entry(Some(entry), new, &[]))?;
+        cx.note_stored(name, new)?;
+        return cx.in_catalog(replaced.finish());
+    };
 
-    if let Some(location) =
-        new.managed_location().filter(|location| entry.managed_location() == Some(location))
-    {
-        let storage = Storage::Durable(cx.engine.context().runtime_env());
-        if let Err(error) = cx.in_catalog(storage.delete_directory(&normalized(location))) {
-            return cx.in_catalog(replaced.undo()).and(Err(error));
-        }
-        cx.changed(location)?;
-    }
-    cx.note_stored(name, new)?;
-    cx.in_catalog(replaced.finish())
+    let address = Address::parse(&cx.data_path(location)?)?;
+    let write = DirectoryWrite {
+        id: uuid::Uuid::new_v4().to_string(),
+        overwrite: OverwriteScope::Within(Vec::new()),
+        if_exists: IfExists::Write,
+        success_marker: false,
+        has_exact_names: false,
+        names_outermost: false,
+        relocated: Default::default(),
+    };
+    let target = DirectoryTarget { path: address.path()?, store: address.store, write };
+    let table = Table::stored(&name.catalog, new.clone())?;
+    let change: Arc<dyn CatalogChange> =
+        Arc::new(NewEntry::new(table, Some(entry.clone()), Default::default()));
+    let runtime = cx.engine.context().runtime_env();
+
+    let committed = cx.wait(async {
+        let directory = Directory::for_target(&target)?;
+        let committed = async {
+            directory::prepare(&runtime, &directory).await?;
+            commit_with_catalog(&runtime, &directory, &[], &change, None).await
+        };
+        let committed = committed.await;
+        directory::abandon(&runtime, &directory).await;
+        committed
+    })?;
+    cx.changed(location)?;
+    committed.map_err(|error| {
+        let text = error.strip_backtrace();
+        Condition::found_in(&text).unwrap_or_else(|| Condition::unopened_store(text))
+    })?;
+    cx.note_stored(name, new)
 }
 
 /// Writes the files, and enters the table. `saved` is the mode of `saveAsTable`.
