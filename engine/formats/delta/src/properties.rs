@@ -131,12 +131,14 @@ pub fn is_on(metadata: &Metadata, key: &str) -> bool {
     get(metadata, key).is_some_and(|value| value.eq_ignore_ascii_case("true"))
 }
 
-/// Carries over what the earlier commits rely on: no column id is given twice, and their timestamps keep their meaning.
+/// Carries over what the earlier commits rely on: no column id is given twice, their timestamps keep their meaning, and their
+/// checkpoints stay protected.
 pub fn keep_lasting(old: &Metadata, new: &mut Metadata) {
     let has_own_times = is_on(old, IN_COMMIT_TIMESTAMPS);
     let lasts = |key: &str| {
         key == MAX_COLUMN_ID
             || key == IN_COMMIT_TIMESTAMPS && has_own_times
+            || key == "delta.requireCheckpointProtectionBeforeVersion"
             || key.starts_with("delta.inCommitTimestamp")
     };
     new.configuration.retain(|key, _| !lasts(key));
