@@ -40,15 +40,23 @@ def test_the_header_of_each_crawled_file_is_no_row(sql, bucket, crawl, serde):
     assert sql("SELECT count(*) FROM t") == [[2]]
 
 
-def test_an_insert_into_a_table_with_headers_loses_no_row(sql, bucket, crawl):
-    bucket.put({"raw/a.csv": "name\nana\n"})
-    crawl(LAZY, {"field.delim": ","}, {"skip.header.line.count": "1"}, {"name": "string"})
-    try:
-        sql("INSERT INTO t VALUES ('ben')")
-    except PySparkException as refusal:
-        assert "skip.header.line.count" in str(refusal)
-    else:
-        assert sql("SELECT * FROM t") == [["ana"], ["ben"]]
+def test_a_table_with_headers_is_written_and_altered(sql, bucket, crawl):
+    # Spark's INSERT has written the second file, without a header.
+    bucket.put({"raw/a.csv": "Person\nana\n", "raw/part-00000-1-c000": "eva\n"})
+    crawl(LAZY, {"field.delim": ","}, {}, {"name": "string"})
+    sql("ALTER TABLE t SET TBLPROPERTIES ('skip.header.line.count' = '1')")
+    sql("INSERT INTO t VALUES ('ben')")
+    sql("ALTER TABLE t ADD COLUMNS (city STRING)")
+    assert sql("SELECT name FROM t") == [["ana"], ["ben"], ["eva"]]
+
+    sql("ALTER TABLE t UNSET TBLPROPERTIES ('skip.header.line.count')")
+    assert sql("SELECT count(*) FROM t") == [[5]]
+
+
+def test_crawled_json_keeps_the_digits_of_a_number_that_is_a_string(sql, bucket, crawl):
+    bucket.put({"raw/a.json": '{"id": 12345678901234567890.10, "more": {"Price": 1.50}}\n'})
+    crawl(OPENX_JSON, {"mapping.again": "id"}, {}, {"again": "string", "id": "string", "more": "string"})
+    assert sql("SELECT * FROM t") == [["12345678901234567890.10"] * 2 + ['{"price":1.50}']]
 
 
 def test_crawled_json_has_keys_in_any_case(sql, bucket, crawl):

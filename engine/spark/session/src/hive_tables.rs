@@ -3,6 +3,7 @@
 use crate::StatementContext;
 use crate::catalog::Table;
 use firesteel_common::hadoop::bare_name;
+use firesteel_sources::catalog::{TableKind, TableMetadata};
 use firesteel_sources::warehouse::says_external;
 use firesteel_spark_sql::set_hive_format;
 use firesteel_spark_tree::hive_text::{TextSerDe, is_property};
@@ -57,15 +58,32 @@ pub(crate) fn resolve_format(new: &mut TableDefinition) -> Result<(), Condition>
     Ok(())
 }
 
-/// They have become options when the table was created.
+/// Other delimiters would give other columns of the files that are there.
 pub(crate) fn changes_serde(table: &Table, change: &MetadataChange) -> bool {
     let is_text = table.files().is_some_and(|files| files.format == TEXT);
-    is_text
-        && match change {
-            MetadataChange::SetProperties(new) => new.keys().any(|key| is_serde_property(key)),
-            MetadataChange::UnsetProperties(keys) => keys.iter().any(|key| is_serde_property(key)),
-            _ => false,
-        }
+    let is_of_layout = |key: &&String| is_property(None, key) && !key.to_lowercase().starts_with("skip.");
+    is_text && changed_properties(change).iter().any(is_of_layout)
+}
+
+fn changed_properties(change: &MetadataChange) -> Vec<&String> {
+    match change {
+        MetadataChange::SetProperties(new) => new.keys().collect(),
+        MetadataChange::UnsetProperties(keys) => keys.iter().collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// The SerDe's properties are options of the table's files, too. `table` has the change already.
+pub(crate) fn follow_in_options(change: &MetadataChange, table: &mut TableMetadata) {
+    let TableKind::Table(files) = &mut table.kind else { return };
+    for key in
+        changed_properties(change).into_iter().filter(|key| files.format == TEXT && is_serde_property(key))
+    {
+        match table.properties.get(key) {
+            Some(value) => files.options.insert(key.to_lowercase(), value.clone()),
+            None => files.options.remove(&key.to_lowercase()),
+        };
+    }
 }
 
 pub(crate) fn makes_external(table: &Table, change: &MetadataChange) -> bool {

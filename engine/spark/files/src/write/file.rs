@@ -264,6 +264,10 @@ impl Encoding {
             }
             Self::Json { codec, .. } => format!(".json{}", codec.extension()),
             Self::Records { codec, options } if options.is_xml() => format!(".xml{}", codec.extension()),
+            // The ending tells readers that the file has its header, which those of Spark's INSERT lack.
+            Self::Records { codec, options } if options.header_lines > 0 => {
+                format!(".csv{}", codec.extension())
+            }
             Self::Records { codec, .. } | Self::Text { codec, .. } => format!(".txt{}", codec.extension()),
         }
     }

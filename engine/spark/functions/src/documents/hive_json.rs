@@ -28,10 +28,11 @@ impl SerDe<'_> {
     fn conformed<'j>(&self, json: Json<'j>, to: &DataType) -> Json<'j> {
         match (json, to) {
             (Json::Null, _) => Json::Null,
-            (json, DataType::Utf8) => self.with_lower_keys(json),
+            (Json::Text(text), DataType::Utf8) => Json::Text(text),
+            (json, DataType::Utf8) => Json::Text(self.with_lower_keys(json).exact_text().into()),
             (Json::Text(text), _) if text.trim().is_empty() => Json::Null,
-            (Json::Object(mut members), DataType::Struct(fields)) => {
-                let mut member = |name: &String| {
+            (Json::Object(members), DataType::Struct(fields)) => {
+                let member = |name: &String| {
                     let key = self.options.text(&format!("mapping.{}", name.to_lowercase())).unwrap_or(name);
                     let is_it = |own: &str| {
                         let own = if self.has_dots_in_keys && !key.contains('.') {
@@ -41,8 +42,8 @@ impl SerDe<'_> {
                         };
                         own == key || self.ignores_case && own.to_lowercase() == key.to_lowercase()
                     };
-                    let at = members.iter().rposition(|(own, _)| is_it(own))?;
-                    Some(members.swap_remove(at).1)
+                    // Two columns may be mapped to one key.
+                    members.iter().rfind(|(own, _)| is_it(own)).map(|(_, value)| value.clone())
                 };
                 let found = fields.iter().filter_map(|field| {
                     Some((

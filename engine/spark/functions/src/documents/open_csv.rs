@@ -132,6 +132,9 @@ pub(super) fn print(call: &Call<'_>) -> Result<ArrayRef> {
             if column.is_null(row) {
                 continue;
             }
+            if *column.data_type == DataType::Binary {
+                return Err(refusal("a value is binary").into());
+            }
 
             let mut text = String::new();
             cells.write(row, &mut text);

@@ -76,7 +76,9 @@ impl StatementContext<'_> {
             }
             TableChange::Metadata(change) => self.update(&name, |old| {
                 let mut new = old.clone();
-                change_properties(change, &mut new.properties, &mut new.comment).map(|()| new)
+                change_properties(change, &mut new.properties, &mut new.comment)?;
+                crate::hive_tables::follow_in_options(change, &mut new);
+                Ok(new)
             }),
             TableChange::AddColumns(added) => {
                 if added.iter().any(|new| !new.parent.is_empty() || new.position != ColumnPosition::Last) {
