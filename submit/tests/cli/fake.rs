@@ -211,6 +211,10 @@ impl State {
         if let Some(leader) = self.next_leader.lock().unwrap().take() {
             *self.role.lock().unwrap() = WhoLeadsResponse { leader, ..Default::default() };
         }
+        self.must_lead_now()
+    }
+
+    fn must_lead_now(&self) -> Result<(), Status> {
         if self.dead.load(Ordering::Relaxed) {
             return Err(dying());
         }
@@ -567,7 +571,8 @@ impl Masters for State {
     }
 
     async fn list_members(&self, _: Request<ListMembersRequest>) -> Answer<ListMembersResponse> {
-        self.must_lead()?;
+        // A `submit` with a cloud's login asks this first, for the warehouse.
+        self.must_lead_now()?;
         let roles = [MemberRole::Leader, MemberRole::Follower, MemberRole::Learner];
         let members = MEMBERS.iter().zip(roles).enumerate().map(|(n, (id, role))| Member {
             id: (*id).into(),

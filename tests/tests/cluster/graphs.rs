@@ -35,7 +35,7 @@ fn assert_answers(mut runner: Command, share: Share) {
 fn one_task_gives_the_answers_of_graphframes() {
     let Some(cluster) = cluster() else { return };
     let runner = with_package(submit(&cluster, &[], &pytest::runner()));
-    assert_answers(runner, Share::half());
+    assert_answers(runner, Share::ALL);
 }
 
 #[test]
