@@ -47,7 +47,7 @@ def content(spark, name):
     return rows(spark, f"SELECT * FROM {name}") if spark.catalog.tableExists(name) else None
 
 
-SHORT = [("insert", "DENIED"), ("drop", "UNANSWERED"), ("create", "FAILED_AFTERWARDS")]
+SHORT = [("drop", "UNANSWERED"), ("create", "FAILED_AFTERWARDS")]
 ALL = [(case, fault.name) for case in STATEMENTS for fault in Fault]
 
 

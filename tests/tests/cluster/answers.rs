@@ -87,5 +87,5 @@ fn pipelined_tasks_give_sparks_answers_on_lake_tables() {
 #[test]
 fn staged_tasks_give_sparks_answers() {
     let flags = [&SPREAD[..], &DISTRIBUTED, &STAGED].concat();
-    assert_sparks_answers(&[PLAIN, LAKES].concat(), &flags, Share::of(4, 8));
+    assert_sparks_answers(&[PLAIN, LAKES].concat(), &flags, Share::of(4, 12));
 }

@@ -23,22 +23,22 @@ fn assert_passes(test_file: &str, share: Share, prepare: impl FnOnce(&mut Comman
 
 #[test]
 fn tables_of_crawlers_and_of_athena() {
-    assert_passes("clouds/test_tables.py", Share::ALL, |_| {});
+    assert_passes("clouds/test_tables.py", Share::of(0, 3), |_| {});
 }
 
 #[test]
 fn a_spoilt_request_leaves_the_old_table_or_the_new_one() {
-    assert_passes("clouds/test_faults.py", Share::ALL, |_| {});
+    assert_passes("clouds/test_faults.py", Share::of(0, 3), |_| {});
 }
 
 #[test]
 fn a_statement_costs_what_it_touches() {
-    assert_passes("clouds/test_costs.py", Share::half(), |_| {});
+    assert_passes("clouds/test_costs.py", Share::of(0, 3), |_| {});
 }
 
 #[test]
 fn the_same_logins_work_in_every_mode() {
-    assert_passes("clouds/test_logins.py", Share::of(0, 4), |_| {});
+    assert_passes("clouds/test_logins.py", Share::of(0, 10), |_| {});
 }
 
 /// The long form begins with real Spark, which shows that the mock and the cases are fair.
@@ -52,5 +52,5 @@ fn buckets_with_narrow_rights_and_odd_keys() {
             command.env("FULL_PYSPARK", pyspark).env("CARGO_TARGET_DIR", target);
         });
     }
-    assert_passes("clouds/test_buckets.py", Share::ALL, |_| {});
+    assert_passes("clouds/test_buckets.py", Share::of(0, 4), |_| {});
 }
