@@ -20,14 +20,14 @@ def encoded(material):
 class Kms(BaseHTTPRequestHandler):
     def serve(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        if "eek_op=decrypt" in self.path:
+        if self.command == "POST":
             wrapped = base64.urlsafe_b64decode(json.loads(body)["material"] + "==")
             answer = {"name": "team", "versionName": "EK", "material": encoded(wrapped[::-1])}
         elif "eek_op=generate" in self.path:
             key = {"name": "team", "versionName": "EEK", "material": encoded(os.urandom(16))}
             answer = [{"versionName": "team@0", "iv": encoded(os.urandom(16)), "encryptedKeyVersion": key}]
         else:
-            answer = {"name": "team", "cipher": "AES/CTR/NoPadding", "length": 128, "created": 1, "versions": 1}
+            answer = {"name": "team", "cipher": "AES/CTR/NoPadding", "length": 128, "created": 2**40, "versions": 1}
 
         content = json.dumps(answer).encode()
         self.send_response_only(200)
@@ -51,9 +51,11 @@ def test_both_read_what_the_other_has_encrypted(tmp_path):
             with servers.java(conf, servers.HDFS_JARS, *f"org.apache.hadoop.{command}".split()) as tool:
                 assert tool.process.wait() == 0, tool.log_tail()
 
+        # Spark would log into its answers.
+        (conf / "log4j2.properties").unlink()
         env = {"HADOOP_CONF_DIR": str(conf)}
         with firesteel(tmp_path, env) as ours, real_spark(tmp_path, {}, env) as theirs:
-            for writer, reader in [(ours, theirs), (theirs, ours), (ours, ours)]:
+            for writer, reader in [(theirs, ours), (ours, ours), (ours, theirs)]:
                 for kind in ["parquet", "json"]:
                     rows = "SELECT id, 'plain text' AS word FROM range(200000)"
                     writer(f"INSERT OVERWRITE DIRECTORY '/zone/{kind}' USING {kind} {rows}")
