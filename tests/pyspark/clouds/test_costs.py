@@ -55,17 +55,20 @@ def test_one_partition_of_many_in_glue(spark, sql, database, glue, bucket, reque
 
 
 @pytest.mark.parametrize("how", ["overwrite", "read"])
-def test_one_partition_of_many_by_its_path(spark, bucket, requests_of, how):
+@pytest.mark.parametrize("spelling", ["{}", "a-{}-b"])
+def test_one_partition_of_many_by_its_path(spark, bucket, requests_of, spelling, how):
+    day = spelling.format(5)
+
     def touch(path):
         if how == "read":
-            assert spark.read.option("basePath", path).csv(f"{path}/day=5").collect() == [("1", 5)]
+            assert spark.read.option("basePath", path).csv(f"{path}/day={day}").count() == 1
         else:
-            writer = spark.sql("SELECT 2 AS id, 5 AS day").write.option("partitionOverwriteMode", "dynamic")
+            writer = spark.sql(f"SELECT 2 AS id, '{day}' AS day").write.option("partitionOverwriteMode", "dynamic")
             writer.partitionBy("day").csv(path, mode="overwrite")
 
     costs = []
     for partitions in [20, 20_000]:
-        bucket.put({f"t{partitions}/day={day}/part-0.csv": "1\n" for day in range(partitions)})
+        bucket.put({f"t{partitions}/day={spelling.format(n)}/part-0.csv": "1\n" for n in range(partitions)})
         costs.append(requests_of(lambda partitions=partitions: touch(f"{bucket}/t{partitions}")))
 
     assert costs[1] <= 2 * costs[0]

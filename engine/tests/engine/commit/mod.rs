@@ -134,6 +134,35 @@ async fn a_listing_that_a_whole_commit_has_torn_is_repeated() {
 }
 
 #[tokio::test]
+async fn an_overwrite_finds_each_spelling_among_many_partitions() {
+    let cases = [
+        ("day=2024-01-05", "day=2024%2D01%2D05"),
+        ("day=2024-01-05", "day=2024-01%2d05"),
+        ("day=2024-01-05", "DAY=2024-01-05"),
+        ("Day=2024-01-05", "daY=2024-01-05"),
+        ("day=2024-01-05 10%3A00", "day=2024-01-05%2010%3A00"),
+        ("day=10%3A00", "day=10:00"),
+        ("day=10%3A00", "day=10%3a00"),
+        ("day=é", "day=%C3%A9"),
+        ("day=50%25", "day=50%"),
+        ("day=a%2Fb", "day=a%2fb"),
+        ("day=2024-01-05/my_key=1", "day=2024-01-05/My%5Fkey=1"),
+    ];
+    for (own, other) in cases {
+        let table = Table::new(Medium::Store);
+        let crowd = (10..60).flat_map(|n| [format!("_old/{n}"), format!("day=2024-01-{n}/old")]);
+        let crowd: Files = crowd.collect();
+        for file in crowd.iter().chain([&format!("{other}/old")]) {
+            table.put(file).await;
+        }
+
+        let write = table.write(OverwriteScope::Partitions, &[own]);
+        write.run(&table.storage, PATIENT).await.unwrap();
+        assert_eq!(table.all().await, union(&crowd, &write.files), "{other}");
+    }
+}
+
+#[tokio::test]
 async fn overwriting_compares_the_values_of_partitions() {
     let old = [
         "k=a%7Db/m=1/old",

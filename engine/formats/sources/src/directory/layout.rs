@@ -62,6 +62,11 @@ pub fn parent(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(parent, _)| parent)
 }
 
+/// Of a path below the directory.
+pub fn relative<'a>(directory: &str, path: &'a str) -> &'a str {
+    path.get(directory.len()..).unwrap_or_default().trim_start_matches('/')
+}
+
 pub fn file_name(path: &str) -> &str {
     path.rsplit_once('/').map_or(path, |(_, name)| name)
 }

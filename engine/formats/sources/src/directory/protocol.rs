@@ -4,7 +4,7 @@ use super::error::{CommitError, StorageError};
 use super::journal::{Decision, Journal, Overwritten, additions, directories_of, relocate};
 use super::layout::{
     ABORTED, COMMITTED, CONTROL_DIRECTORY, DECISION, JOURNAL, MARKER, STAGING, SUCCESS, WRITES, WriteName,
-    WriteState, ancestors, control_path, file_name, is_control, join, parent, split_record_path,
+    WriteState, ancestors, control_path, file_name, is_control, join, parent, relative, split_record_path,
 };
 use super::lock::{self, Acquired, CommitLock};
 use super::record::WriteRecord;
@@ -527,8 +527,4 @@ enum Planned {
     Exists(String),
     /// Another process has written this write's journal or decision.
     Superseded,
-}
-
-fn relative<'a>(directory: &str, path: &'a str) -> &'a str {
-    path.get(directory.len()..).unwrap_or_default().trim_start_matches('/')
 }

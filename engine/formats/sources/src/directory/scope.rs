@@ -2,11 +2,14 @@
 //! whole table would cost by its age.
 
 use super::layout::{ancestors, join, parent};
-use super::storage::{AT_ONCE, Result, Storage};
+use super::storage::{AT_ONCE, PAGE, Result, Storage};
 use super::{DirectoryWrite, IfExists, OverwriteScope};
-use crate::files::hive::{self, Partition};
+use crate::files::hive;
 use futures::{StreamExt, TryStreamExt, stream};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// After so many requests for other spellings in one directory, it is listed.
+const SEEKS_MAX: usize = 8;
 
 /// Relative to the target; none lies in another. The empty path is the whole target.
 pub async fn listed_directories(
@@ -42,67 +45,96 @@ async fn with_other_spellings(
     target: &str,
     named: BTreeSet<String>,
 ) -> Result<BTreeSet<String>> {
-    if named.is_empty() {
-        return Ok(named);
-    }
-    // Capitals sort first, so this file has them if any does.
-    let sample = storage.first_partition_file(target).await?;
-    let sampled = Vec::from_iter(
-        sample.iter().flat_map(|file| file[target.len()..].trim_start_matches('/').split('/')),
-    );
-
-    let mut found = BTreeSet::new();
-    // Each directory that is known so far, with the names that are wanted below it.
-    let mut open = Vec::from_iter(named.iter().map(|directory| (String::new(), directory.as_str())));
-    for level in 0.. {
-        let guesses = |rest: &str| spellings(rest.split('/').next().unwrap_or_default(), sampled.get(level)?);
-        let unguessed =
-            open.iter().filter(|(_, rest)| guesses(rest).is_none()).map(|(above, _)| above.clone());
-        let list = |above: String| async move {
-            let mut by_meaning = BTreeMap::<String, Vec<String>>::new();
-            for name in storage.children(&join(target, &above)).await? {
-                by_meaning.entry(hive::canonical(&name)).or_default().push(name);
-            }
-            Result::<_>::Ok((above, by_meaning))
+    let mut found = named.clone();
+    // Each directory that is known so far, with the paths that are wanted below it.
+    let mut open = BTreeMap::from([(String::new(), named)]);
+    while !open.is_empty() {
+        let look = |(above, wanted): (String, BTreeSet<String>)| async move {
+            let names = BTreeSet::from_iter(wanted.iter().map(|path| split_first(path).0));
+            let listed = children_by_meaning(storage, &join(target, &above), names).await?;
+            Result::<_>::Ok((above, wanted, listed))
         };
-        let listings = Vec::from_iter(BTreeSet::from_iter(unguessed).into_iter().map(list));
-        let children: BTreeMap<_, _> = stream::iter(listings).buffer_unordered(AT_ONCE).try_collect().await?;
+        let looks = Vec::from_iter(std::mem::take(&mut open).into_iter().map(look));
+        let level: Vec<_> = stream::iter(looks).buffer_unordered(AT_ONCE).try_collect().await?;
 
-        let mut next = Vec::new();
-        for (above, rest) in &open {
-            let (name, below) = rest.split_once('/').unwrap_or((rest, ""));
-            let listed = || {
-                children.get(above)?.get(&hive::canonical(name)).map(|names| names.iter().cloned().collect())
-            };
-            for name in guesses(rest).or_else(listed).unwrap_or_default() {
-                match below {
-                    "" => _ = found.insert(join(above, &name)),
-                    below => next.push((join(above, &name), below)),
+        for (above, wanted, listed) in level {
+            for (name, below) in wanted.iter().map(|path| split_first(path)) {
+                for spelling in listed.get(&hive::canonical(name)).into_iter().flatten() {
+                    let directory = join(&above, spelling);
+                    match below {
+                        "" => found.insert(directory),
+                        below => open.entry(directory).or_default().insert(below.to_owned()),
+                    };
                 }
             }
         }
-        open = next;
-        if open.is_empty() {
-            break;
-        }
     }
-    Ok(found.into_iter().chain(named.clone()).collect())
+    Ok(found)
 }
 
-/// All names that a partition may have beside a `sampled` one of its level. `None` if writers differ in how they escape it.
-fn spellings(name: &str, sampled: &str) -> Option<BTreeSet<String>> {
-    let is_plain =
-        |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
-    let (column, value) =
-        name.split_once('=').filter(|(column, value)| is_plain(column) && is_plain(value))?;
-    let theirs = Partition::parse(sampled)?.column;
+fn split_first(path: &str) -> (&str, &str) {
+    path.split_once('/').unwrap_or((path, ""))
+}
 
-    let columns = [column.to_owned(), column.to_lowercase(), theirs];
-    Some(
-        columns
-            .iter()
-            .filter(|own| own.eq_ignore_ascii_case(column))
-            .map(|own| format!("{own}={value}"))
-            .collect(),
-    )
+/// At least those that mean the same as one of `names`, by their canonical names.
+async fn children_by_meaning(
+    storage: &dyn Storage,
+    directory: &str,
+    names: BTreeSet<&str>,
+) -> Result<BTreeMap<String, Vec<String>>> {
+    let deviations = names.iter().flat_map(|name| deviations(name)).collect();
+    let children = match may_have_name_beginning_with(storage, directory, deviations).await? {
+        true => storage.children(directory).await?,
+        false => names.into_iter().map(str::to_owned).collect(),
+    };
+
+    let mut by_meaning = BTreeMap::<String, Vec<String>>::new();
+    for name in children {
+        by_meaning.entry(hive::canonical(&name)).or_default().push(name);
+    }
+    Ok(by_meaning)
+}
+
+/// A page that begins at one prefix also answers for all that sort before its end.
+async fn may_have_name_beginning_with(
+    storage: &dyn Storage,
+    directory: &str,
+    mut prefixes: BTreeSet<String>,
+) -> Result<bool> {
+    for _ in 0..SEEKS_MAX {
+        let Some(first) = prefixes.first() else { break };
+        let Some(page) = storage.first_files_after(directory, first).await? else { return Ok(true) };
+        if page.iter().any(|file| prefixes.iter().any(|prefix| file.starts_with(prefix))) {
+            return Ok(true);
+        }
+
+        let Some(last) = page.get(PAGE - 1) else { return Ok(false) };
+        prefixes = prefixes.split_off(last);
+    }
+    Ok(!prefixes.is_empty())
+}
+
+/// Any other spelling of a partition's name begins with one of these. No writer escapes a digit or a letter of ASCII.
+fn deviations(name: &str) -> Vec<String> {
+    let Some(separator) = name.find('=') else { return Vec::new() };
+    let mut deviations = Vec::new();
+    let mut characters = name.char_indices();
+    while let Some((at, character)) = characters.next() {
+        let mut others = Vec::new();
+        let mut own = character.to_string();
+        if let Some(escape) = name.get(at..at + 3).filter(|text| text.starts_with('%')) {
+            others.extend([hive::unescape(escape), escape.to_lowercase()]);
+            own = escape.to_owned();
+            characters.nth(1);
+        } else if !character.is_ascii_alphanumeric() && at != separator {
+            others.push("%".to_owned());
+        }
+        if at < separator {
+            others.extend([own.to_lowercase(), own.to_uppercase()]);
+        }
+
+        others.retain(|other| *other != own && !other.contains(|c: char| c == '/' || c.is_ascii_control()));
+        deviations.extend(others.iter().map(|other| format!("{}{other}", &name[..at])));
+    }
+    deviations
 }

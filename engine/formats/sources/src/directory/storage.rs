@@ -1,9 +1,9 @@
 //! What the commit protocol needs of a disk or an object store, and how an object store provides it.
 
 use super::error::StorageError;
-use super::layout::{CONTROL_DIRECTORY, file_name, join};
-use crate::files::directories::{delete_if_empty, is_hdfs};
-use crate::files::listing::{is_hidden, with_short_first_page};
+use super::layout::{CONTROL_DIRECTORY, file_name, join, relative};
+use crate::files::directories::{delete_if_empty, is_hdfs, lists_from_any_key};
+use crate::files::listing::with_short_first_page;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
@@ -18,8 +18,8 @@ pub(super) type Result<T, E = StorageError> = std::result::Result<T, E>;
 /// How many requests run at once.
 pub(super) const AT_ONCE: usize = 64;
 
-/// So many keys are looked at for how a table spells its partition columns.
-const SAMPLED_MAX: usize = 20;
+/// So many files are the most that [`Storage::first_files_after`] returns.
+pub(super) const PAGE: usize = 20;
 
 /// A file in a listing.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,9 +60,9 @@ pub trait Storage: Send + Sync {
     /// The names directly in a directory.
     async fn children(&self, directory: &str) -> Result<BTreeSet<String>>;
 
-    /// A file with rows in a partition of this table, as cheaply as can be. `None` if none was found at once, or if
+    /// One [`PAGE`] of the files below a directory whose relative paths sort behind `offset`, in their order and relative too. `None` if
     /// [`Self::children`] costs no more.
-    async fn first_partition_file(&self, _table: &str) -> Result<Option<String>> {
+    async fn first_files_after(&self, _directory: &str, _offset: &str) -> Result<Option<Vec<String>>> {
         Ok(None)
     }
 
@@ -152,21 +152,15 @@ impl Storage for ObjectStorage {
             .collect())
     }
 
-    async fn first_partition_file(&self, table: &str) -> Result<Option<String>> {
-        if is_hdfs(self.0.as_ref()) {
+    async fn first_files_after(&self, directory: &str, offset: &str) -> Result<Option<Vec<String>>> {
+        if !lists_from_any_key(self.0.as_ref()) {
             return Ok(None);
         }
-        // The digit sorts right behind the slash, and so behind all staged files.
-        let offset = Path::parse(join(table, &format!("{CONTROL_DIRECTORY}0")))?;
-        let is_partitions = |path: &String| {
-            let below = &path[table.len().min(path.len())..];
-            below.rsplit_once('/').is_some_and(|(directory, _)| directory.contains('='))
-                && !below.split('/').any(is_hidden)
-        };
 
-        let listed = self.0.list_with_offset(Some(&Path::parse(table)?), &offset).take(SAMPLED_MAX);
-        let paths = listed.map_ok(|file| file.location.to_string()).try_collect::<Vec<_>>();
-        Ok(found(with_short_first_page(paths).await)?.into_iter().flatten().find(is_partitions))
+        let offset = Path::parse(join(directory, offset))?;
+        let listed = self.0.list_with_offset(Some(&Path::parse(directory)?), &offset).take(PAGE);
+        let paths = listed.map_ok(|file| relative(directory, file.location.as_ref()).to_owned());
+        found(with_short_first_page(paths.try_collect()).await)
     }
 
     async fn size(&self, path: &str) -> Result<Option<u64>> {

@@ -20,6 +20,12 @@ pub fn is_hdfs(store: &dyn ObjectStore) -> bool {
     store.to_string() == HDFS
 }
 
+/// Whether a listing is sorted, and can begin anywhere. That of HDFS, of some of Azure's servers and of S3's directory buckets cannot.
+pub fn lists_from_any_key(store: &dyn ObjectStore) -> bool {
+    let shown = store.to_string();
+    !(shown == HDFS || shown.starts_with("MicrosoftAzure") || shown.contains("--x-s3"))
+}
+
 pub async fn is_directory(store: &dyn ObjectStore, path: &Path) -> bool {
     let may_have_directories =
         is_hdfs(store) || store.to_string().starts_with("MicrosoftAzure") && !path.is_root();
