@@ -13,6 +13,7 @@ mod filters;
 mod fingerprint;
 mod fleet;
 mod forecast;
+mod glue;
 mod held_rows;
 mod hosts;
 mod hot_keys;

@@ -150,12 +150,22 @@ class Glue(Mock):
             raise self.missing
 
 
+def compare_dates(one: str, other: str) -> int:
+    """Glue compares a key by its type, and so does moto: `2024-1-6` is `2024-01-06`."""
+    left, right = ([part.zfill(2) for part in text.split("-")] for text in (one, other))
+    return (left > right) - (left < right)
+
+
 def matching(table: Table, expression: str) -> list[tuple[str, ...]]:
     """SQLite stands in for Glue's parser of SQL."""
     keys = table.fields["PartitionKeys"]
-    columns = ", ".join(f"{key['Name']} {'integer' if key['Type'].endswith('int') else 'text'}" for key in keys)
+    kinds = {"date": "text COLLATE date"}
+    columns = ", ".join(
+        f"{key['Name']} {'integer' if key['Type'].endswith('int') else kinds.get(key['Type'], 'text')}" for key in keys
+    )
     values = list(table.partitions)
     with closing(sqlite3.connect(":memory:")) as database:
+        database.create_collation("date", compare_dates)
         database.execute(f"CREATE TABLE p ({columns})")
         database.executemany(f"INSERT INTO p VALUES ({', '.join('?' * len(keys))})", values)
         try:
