@@ -113,6 +113,22 @@ def test_an_insert_that_may_not_add_partitions_leaves_no_file(sql, database, glu
     assert sql(f"SELECT * FROM parquet.`{bucket}/db/t`") == OLD
 
 
+@pytest.mark.parametrize("action", ["UpdateTable", "BatchUpdatePartition", "GetTable"])
+def test_an_insert_does_not_fail_behind_its_commit(sql, database, glue, bucket, action):
+    sql(f"CREATE TABLE t {PARTITIONED} AS SELECT * FROM VALUES (1, 'a'), (2, 'b') AS old(id, p)")
+
+    def deny_from_the_commit_on(in_store, key, _request):
+        if in_store == "PutObject" and key.endswith("/decision"):
+            glue.denied_actions.add(action)
+        return True
+
+    bucket.allows = deny_from_the_commit_on
+    sql(f"INSERT INTO t SELECT * FROM {NEW}")
+    glue.denied_actions.remove(action)
+
+    assert sql("SELECT * FROM t") == [*OLD, [3, "b"], [4, "c"]]
+
+
 def test_appends_to_delta_all_stay_on_a_store_that_ignores_conditions(spark, bucket):
     bucket.honours_conditions = False
 
