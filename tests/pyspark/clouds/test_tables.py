@@ -98,6 +98,31 @@ def test_a_dynamic_insert_writes_partitions_where_they_lie(sql, s3, bucket, craw
     assert not [key for key in bucket.objects if "day=1" in key]
 
 
+@pytest.mark.parametrize("statement", ["PARTITION (day = '1') VALUES ('ben')", "VALUES ('ben', '1')"])
+@pytest.mark.parametrize("directory", ["raw/2026", "elsewhere"])
+def test_an_overwrite_spares_a_partition_below_its_location(spark, sql, bucket, crawl, statement, directory):
+    spark.conf.set("spark.sql.sources.partitionOverwriteMode", "dynamic")
+    bucket.put({f"{directory}/a": "ana\n", f"{directory}/late/a": "eva\n"})
+    crawl(LAZY, {}, {}, {"name": "string"}, {"1": f"{bucket}/{directory}", "2": f"{bucket}/{directory}/late"})
+
+    with pytest.raises(PySparkException, match="day=2 below its location"):
+        sql(f"INSERT OVERWRITE t {statement}")
+    assert sql("SELECT * FROM t") == [["ana", "1"], ["eva", "2"]]
+
+    sql("ALTER TABLE t DROP PARTITION (day = '2')")
+    sql(f"INSERT OVERWRITE t {statement}")
+    assert sql("SELECT * FROM t") == [["ben", "1"]]
+
+
+def test_a_date_is_found_however_its_partition_spells_it(sql, glue, database, bucket, crawl):
+    bucket.put({"raw/1/a": "ana\n", "raw/2/a": "ben\n"})
+    crawl(LAZY, {}, {}, {"name": "string"}, {"2024-1-6": f"{bucket}/raw/1", "2024-02-01": f"{bucket}/raw/2"})
+    glue.tables[database, "t"].fields["PartitionKeys"][0]["Type"] = "date"
+
+    assert sql("SELECT name FROM t WHERE day = DATE '2024-01-06'") == [["ana"]]
+    assert sql("SELECT name FROM t WHERE day < DATE '2024-01-07'") == [["ana"]]
+
+
 def test_reading_needs_no_right_that_spark_does_not_need(sql, glue, bucket, crawl):
     bucket.put({"raw/day=1/a": "ana\n"})
     crawl(LAZY, {}, {}, {"name": "string"}, {"1": f"{bucket}/raw/day=1"})

@@ -22,7 +22,7 @@ pub use error::{CommitError, StorageError, WRITABLE};
 pub use layout::{CONTROL_DIRECTORY, IF_EMPTY};
 pub use protocol::{DirectoryCommitter, LastStep, Timing, Vote};
 pub(crate) use reader::committed_files_below;
-pub use reader::{committed_files, exists};
+pub use reader::{committed_files, exists, has_directories};
 pub(crate) use relocation::may_have_committed;
 pub use relocation::{OwnLocation, Relocation};
 pub use storage::{Created, Entry, ObjectStorage, SourceSize, Storage};

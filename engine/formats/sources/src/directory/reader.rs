@@ -135,6 +135,19 @@ pub async fn exists(
         || !committed_files(&store, path, || store.list(Some(path)).try_collect()).await?.is_empty())
 }
 
+/// Whether there is a directory in `path`, other than that of the commit protocol.
+pub async fn has_directories(
+    runtime: &RuntimeEnv,
+    url: &ObjectStoreUrl,
+    path: &Path,
+) -> datafusion::error::Result<bool> {
+    let listed = match runtime.object_store(url)?.list_with_delimiter(Some(path)).await {
+        Err(object_store::Error::NotFound { .. }) => return Ok(false),
+        listed => listed?,
+    };
+    Ok(listed.common_prefixes.iter().any(|below| below != path && !is_control(below.as_ref())))
+}
+
 /// What the writes to a directory, to its partitions and to the tables above it say.
 #[derive(Default)]
 struct Journals {

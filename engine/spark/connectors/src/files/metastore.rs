@@ -1,11 +1,12 @@
 //! A write to a metastore's table.
 
-use super::registration::{Registration, check_format, has_own_location};
+use super::registration::{Registration, check_format, check_holds_no_other, has_own_location};
 use super::write::Destination;
 use firesteel_sources::partitions::{PartitionFilter, PartitionValues};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Table, empty_partition_value};
 use firesteel_spark_session::connector::{WriteMode, WriteRequest};
+use firesteel_spark_session::errors::of_engine;
 use firesteel_spark_tree::{Condition, Expression, Literal, Options, SqlConf};
 use std::sync::Arc;
 
@@ -78,11 +79,18 @@ fn write_partitions(
     let only: Option<PartitionValues> = (request.static_partition.len() == columns.len())
         .then(|| scope.iter().map(|(_, value)| value.clone()).collect());
 
+    let overwrites = request.mode != WriteMode::Append;
+    let runtime = cx.engine.context().runtime_env();
+
     if let Some(values) = &only
         && let Some(partition) = cx.registered_partition(table, values.clone())?
         && has_own_location(table, &partition)
     {
         check_format(table, &partition)?;
+        if overwrites {
+            cx.wait(check_holds_no_other(table, &runtime, &partition, &[]))?
+                .map_err(|error| of_engine(&error))?;
+        }
         write(Destination { is_one_partition: true, ..Destination::directory(&partition.location) })?;
         cx.changed(table.location())?;
         return Ok(vec![partition.values]);
@@ -105,7 +113,8 @@ fn write_partitions(
 
     let registration = Arc::new(Registration {
         table: table.clone(),
-        runtime: cx.engine.context().runtime_env(),
+        runtime,
+        overwrites,
         refuses_old_files: request.mode == WriteMode::Append
             && cx.is_left_to_hive(table)
             && entry.managed_location().is_none(),

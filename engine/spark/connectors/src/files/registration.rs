@@ -4,7 +4,9 @@ use async_trait::async_trait;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_sources::directory::{self, OwnLocation};
-use firesteel_sources::partitions::{CatalogPartition, PartitionValues, partition_name, partition_values};
+use firesteel_sources::partitions::{
+    CatalogPartition, PartitionFilter, PartitionValues, partition_name, partition_values,
+};
 use firesteel_sources::warehouse::{Storage, normalized};
 use firesteel_sources::write::{CatalogChange, CommitMessage};
 use firesteel_spark_files::place::Address;
@@ -18,6 +20,7 @@ use tokio::sync::Mutex;
 pub struct Registration {
     pub table: Table,
     pub runtime: Arc<RuntimeEnv>,
+    pub overwrites: bool,
     /// For an append by Hive's rules, which deletes the files that a new partition's directory has.
     pub refuses_old_files: bool,
     /// The partition that the statement names with all its values. It is registered also without rows.
@@ -73,9 +76,43 @@ pub fn check_format(table: &Table, partition: &CatalogPartition) -> Result<(), C
     }
 }
 
+fn comparable(location: &str) -> String {
+    normalized(location).replacen("s3a://", "s3://", 1)
+}
+
 pub fn has_own_location(table: &Table, partition: &CatalogPartition) -> bool {
-    let key = |location: &str| normalized(location).replacen("s3a://", "s3://", 1);
-    key(&table.default_partition(partition.values.clone()).location) != key(&partition.location)
+    comparable(&table.default_partition(partition.values.clone()).location) != comparable(&partition.location)
+}
+
+/// An overwrite empties a location with all below it, as in Spark, where a partition that lies there loses its rows. Only a location
+/// with directories costs a look at the other partitions. Those that are `replaced` lose their rows anyway.
+pub async fn check_holds_no_other(
+    table: &Table,
+    runtime: &RuntimeEnv,
+    partition: &CatalogPartition,
+    replaced: &[PartitionValues],
+) -> Result<()> {
+    let Some((metastore, entry)) = table.metastore() else { return Ok(()) };
+    let address = Address::parse(&partition.location).map_err(carried)?;
+    let path = address.path().map_err(carried)?;
+    if !directory::has_directories(runtime, &address.store, &path).await? {
+        return Ok(());
+    }
+
+    let replaced = BTreeSet::from_iter(replaced);
+    let mut others = metastore.list_partitions(entry, &PartitionFilter::ALL).await.map_err(failed)?;
+    others.retain(|values| !replaced.contains(values));
+    let others = metastore.load_partitions(entry, &others).await.map_err(failed)?;
+
+    let above = format!("{}/", comparable(&partition.location).trim_end_matches('/'));
+    let Some(below) = others.iter().find(|other| comparable(&other.location).starts_with(&above)) else {
+        return Ok(());
+    };
+    let why = format!(
+        "has the partition {} below its location, whose rows an overwrite would delete; move one of them with SET LOCATION",
+        partition_name(table.partition_by(), &below.values)
+    );
+    Err(carried(refusal(table, partition, &why)))
 }
 
 #[async_trait]
@@ -101,6 +138,9 @@ impl CatalogChange for Registration {
             }
 
             check_format(table, &partition).map_err(carried)?;
+            if is_apart && self.overwrites {
+                check_holds_no_other(table, &self.runtime, &partition, &self.replaced).await?;
+            }
             if is_apart {
                 let address = Address::parse(&partition.location).map_err(carried)?;
                 let usual = partition_name(&table.directory_columns(), &partition.values);
