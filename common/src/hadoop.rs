@@ -7,7 +7,7 @@ mod s3;
 mod store_options;
 
 pub use google::GoogleLogin;
-pub use s3::{S3Requests, replaces_by_committer};
+pub use s3::{S3Requests, current_name, replaces_by_committer};
 pub use store_options::{StoreAddress, StoreSettings};
 
 use crate::key_table::{KeyClass, KeyRule, KeyTable};

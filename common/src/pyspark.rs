@@ -43,7 +43,7 @@ pub fn our_name(key: &str) -> Option<String> {
     renamed(key).or_else(|| {
         let name = hadoop::bare_name(key);
         (hadoop::is_for_stores(name) || hadoop::is_for_hdfs(name))
-            .then(|| format!("{STORE}{}{name}", hadoop::STORE_OPTION))
+            .then(|| format!("{STORE}{}{}", hadoop::STORE_OPTION, hadoop::current_name(name)))
     })
 }
 

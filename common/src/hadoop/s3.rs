@@ -84,10 +84,10 @@ pub fn replaces_by_committer(settings: &Settings) -> bool {
         && is("fs.s3a.committer.staging.conflict-mode", &["replace"])
 }
 
-/// S3A has an older name for these.
-pub(super) fn current_name(name: String) -> String {
-    name.replace("s3a.server-side-encryption-algorithm", "s3a.encryption.algorithm")
-        .replace("s3a.server-side-encryption.key", "s3a.encryption.key")
+/// S3A has an older name for these, also among the settings of one bucket.
+pub fn current_name(name: &str) -> String {
+    name.replace(".server-side-encryption-algorithm", ".encryption.algorithm")
+        .replace(".server-side-encryption.key", ".encryption.key")
 }
 
 pub(super) fn translate(options: &mut Options, settings: &Settings, bucket: &str) -> Result<(), String> {

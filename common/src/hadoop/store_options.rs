@@ -77,7 +77,7 @@ impl StoreAddress<'_> {
                 settings.remove("fs.s3a.session.token");
             }
             let trimmed =
-                |(name, value): (String, &String)| (s3::current_name(name), value.trim().to_owned());
+                |(name, value): (String, &String)| (s3::current_name(&name), value.trim().to_owned());
             settings.extend(layer.into_iter().map(trimmed));
         }
         settings.retain(|name, value| !value.is_empty() && rule(&[self.scope], name).is_some());

@@ -1,7 +1,7 @@
 //! What the sessions of a script set of stores. As Hadoop's configuration in Spark, it counts for the whole application.
 
 use firesteel_common::settings::STORE;
-use firesteel_common::{pyspark, store_sources};
+use firesteel_common::{hadoop, pyspark, store_sources};
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::settings::store_option_name;
 use firesteel_runtime::store::changes;
@@ -20,8 +20,13 @@ pub struct Submitted {
 impl Submitted {
     /// What the script has set itself, under our names, too.
     pub fn said(&self, settings: &Settings) -> Settings {
-        let own = settings.iter().filter(|(key, value)| self.initial.get(*key) != Some(value));
+        let mut own =
+            Vec::from_iter(settings.iter().filter(|(key, value)| self.initial.get(*key) != Some(value)));
+        // Later ones count. As in Spark, a session's `fs.…` overrules Hadoop's configuration.
+        own.sort_by_key(|(key, _)| (key.starts_with("fs."), hadoop::current_name(key) == **key));
+
         let mut said: Settings = own
+            .into_iter()
             .flat_map(|(key, value)| {
                 pyspark::translated(key, value).into_iter().chain([(key.clone(), value.clone())])
             })

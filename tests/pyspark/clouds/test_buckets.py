@@ -49,6 +49,21 @@ def test_keys_are_set_and_changed_in_a_running_session(spark, bucket):
         assert spark.read.csv(f"{bucket}/t").repartition(2).collect() == [("1",)]
 
 
+def test_the_key_for_encryption_is_the_last_one_set_under_any_name(spark, bucket):
+    hadoop = spark.sparkContext._jsc.hadoopConfiguration()
+    prefix = f"fs.s3a.bucket.{bucket.name}"
+    hadoop.set(f"{prefix}.encryption.algorithm", "SSE-KMS")
+    names = ["server-side-encryption.key", "encryption.key"] * 2
+
+    for number, (setter, name) in enumerate(zip([hadoop.set] * 3 + [spark.conf.set], names, strict=True)):
+        setter(f"{prefix}.{name}", str(number))
+        spark.range(1).write.parquet(f"{bucket}/{number}")
+
+    header = "x-amz-server-side-encryption-aws-kms-key-id"
+    found = {(key[0], stored.headers.get(header)) for key, stored in bucket.objects.items()}
+    assert found == {(number, number) for number in "0123"}
+
+
 def test_a_bucket_that_was_used_keeps_its_server(spark, sql, s3, glue, bucket):
     write_and_read(sql, f"{bucket}/t")
     configure(spark, bucket, {"endpoint": f"{s3.url}/", "access.key": "new", "secret.key": secret_of("new")})

@@ -28,6 +28,11 @@ ADDRESS = re.compile(r"(?:([^:/]+):(?=/))?(?://([^/]*))?(.*)", re.DOTALL)
 ILLEGAL_ARGUMENT = "java.lang.IllegalArgumentException"
 
 
+def _current_name(key: str) -> str:
+    """Setting one of S3A's older names sets the current one, too."""
+    return re.sub(r"^(fs\.s3a\.(?:.*\.)?)server-side-encryption[-.](algorithm|key)$", r"\1encryption.\2", key)
+
+
 class Configuration(JavaObject):
     """The session's `spark.hadoop.*`. With `overrides` it is a copy, whose changes the session does not see."""
 
@@ -60,6 +65,8 @@ class Configuration(JavaObject):
     def set(self, key: str, value: Any) -> None:
         if self._overrides is None:
             self._session.conf.set(PREFIX + key, value)
+            if (current := _current_name(key)) != key:
+                self._session.conf.set(PREFIX + current, value)
         else:
             self._overrides[key] = to_str(value)
 
