@@ -31,9 +31,12 @@ pub fn add_to_conf(look_up: impl Fn(&str) -> Option<String>, conf: &mut BTreeMap
         |part: &str| conf.keys().filter(is_general).any(|key| key.contains("azure") && key.contains(part));
     let has_azure_secret = names_azures("client") && names_azures("secret");
     let has_azure_client = names_azures("client");
+    // Such an id is a service principal's, for other tools. No managed identity has it.
+    let is_of_other_tools =
+        look_up("AZURE_CLIENT_SECRET").is_some() && look_up("AZURE_FEDERATED_TOKEN_FILE").is_none();
     for name in VARIABLES {
         let is_overruled = match name {
-            "AZURE_CLIENT_ID" => has_azure_client,
+            "AZURE_CLIENT_ID" => has_azure_client || is_of_other_tools,
             _ => name.starts_with("AZURE") && has_azure_secret,
         };
         if let Some(value) = look_up(name).filter(|value| !value.is_empty() && !is_overruled) {

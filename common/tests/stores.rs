@@ -232,3 +232,25 @@ fn a_keytab_is_cut_down_to_one_principal() {
     assert_eq!(other.to_string(), "it has no key of b@OTHER, but of a@R, b@R");
     assert_eq!(keytab::of_principal(&whole[..whole.len() - 1], "b"), Err(InvalidKeytab::Damaged));
 }
+
+#[test]
+fn the_id_of_a_service_principal_is_not_taken_for_a_managed_identity() {
+    let mut conf = BTreeMap::new();
+    machine_identity::add_to_conf(
+        |name| name.starts_with("AZURE_CLIENT_").then(|| name.to_owned()),
+        &mut conf,
+    );
+
+    assert_eq!(conf, BTreeMap::new());
+}
+
+#[test]
+fn of_two_names_for_encryption_the_later_one_counts() {
+    for [first, second] in
+        [["server-side-encryption", "encryption"], ["encryption", "server-side-encryption"]]
+    {
+        let settings =
+            format!("fs.s3a.encryption.algorithm=SSE-KMS fs.s3a.{first}.key=site fs.s3a.{second}.key=job");
+        assert_eq!(bucket(&settings).option(&["aws_sse_kms_key_id"]), Some("job"), "{first}");
+    }
+}
