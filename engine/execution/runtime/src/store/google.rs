@@ -2,16 +2,21 @@
 
 use super::keys::AnyKeys;
 use super::open::{Opened, Opening, configured};
-use super::patience::Layered;
+use super::patience::{Connector, Layered};
 use async_trait::async_trait;
 use firesteel_common::hadoop::GoogleLogin;
 use http::{HeaderMap, HeaderValue};
-use object_store::client::HttpClient;
+use object_store::client::{HttpClient, HttpConnector, HttpRequestBody};
 use object_store::gcp::{GcpCredential, GcpCredentialProvider, GoogleCloudStorageBuilder, GoogleConfigKey};
-use object_store::{CredentialProvider, Error, Result, RetryConfig};
+use object_store::{ClientOptions, CredentialProvider, Error, Result, RetryConfig};
 use serde_json::json;
 use std::sync::Arc;
-use tokio::sync::OnceCell;
+use std::time::{Duration, Instant};
+use tokio::sync::{Mutex, OnceCell};
+
+const METADATA_HOST: &str = "metadata.google.internal";
+/// The service hands out a new token when the old one has five minutes left.
+const RENEWED_BEFORE: Duration = Duration::from_secs(240);
 
 fn invalid(why: impl ToString) -> Error {
     Error::Generic { store: "GCS", source: why.to_string().into() }
@@ -50,8 +55,9 @@ pub fn open(opening: &Opening<'_>) -> Result<Opened> {
     };
     let builder = match (opening.vended.as_ref().and_then(|keys| keys.for_google()), &login) {
         (Some(keys), _) => builder.clone().with_credentials(keys),
-        (None, GoogleLogin::InOptions | GoogleLogin::Machine | GoogleLogin::Default { lent: None }) => {
-            builder.clone()
+        (None, GoogleLogin::InOptions | GoogleLogin::Default { lent: None }) => builder.clone(),
+        (None, GoogleLogin::Machine) => {
+            builder.clone().with_credentials(Arc::new(MachineAccount::new(opening)?))
         }
         (None, GoogleLogin::Anonymous) => builder.clone().with_skip_signature(true),
         (None, GoogleLogin::Credentials(json)) => with_credentials(json)?,
@@ -99,5 +105,66 @@ impl CredentialProvider for OwnOrLent {
     async fn get_credential(&self) -> Result<Arc<GcpCredential>> {
         let has_own = self.has_own.get_or_init(async || self.trial.get_credential().await.is_ok()).await;
         if *has_own { &self.own } else { &self.lent }.get_credential().await
+    }
+}
+
+/// The account of the machine alone. The library asks for it only where the home directory has no login of `gcloud`.
+#[derive(Debug)]
+struct MachineAccount {
+    client: HttpClient,
+    /// With the time until which it is used.
+    token: Mutex<Option<(Arc<GcpCredential>, Instant)>>,
+}
+
+#[derive(serde::Deserialize)]
+struct MachineToken {
+    access_token: String,
+    expires_in: u32,
+}
+
+impl MachineAccount {
+    fn new(opening: &Opening<'_>) -> Result<Self> {
+        let connector = Connector { on_success: None, ..opening.connector() };
+        let client = connector.connect(&ClientOptions::new().with_allow_http(true))?;
+        Ok(Self { client, token: Mutex::default() })
+    }
+
+    async fn ask(&self) -> Result<MachineToken> {
+        let host = std::env::var("GCE_METADATA_HOST").unwrap_or_else(|_| METADATA_HOST.to_owned());
+        let url = format!("http://{host}/computeMetadata/v1/instance/service-accounts/default/token");
+        let request =
+            http::Request::get(url).header("Metadata-Flavor", "Google").body(HttpRequestBody::empty());
+        let failed = |why: String| {
+            invalid(format!("the metadata service at {host} gives no token for COMPUTE_ENGINE: {why}"))
+        };
+
+        let answer = self
+            .client
+            .execute(request.map_err(invalid)?)
+            .await
+            .map_err(|error| failed(error.to_string()))?;
+        if !answer.status().is_success() {
+            return Err(failed(answer.status().to_string()));
+        }
+        let body = answer.into_body().bytes().await.map_err(|error| failed(error.to_string()))?;
+        serde_json::from_slice(&body).map_err(|_| failed("its answer cannot be read".to_owned()))
+    }
+}
+
+#[async_trait]
+impl CredentialProvider for MachineAccount {
+    type Credential = GcpCredential;
+
+    async fn get_credential(&self) -> Result<Arc<GcpCredential>> {
+        let mut token = self.token.lock().await;
+        if let Some((credential, _)) = token.as_ref().filter(|(_, until)| Instant::now() < *until) {
+            return Ok(Arc::clone(credential));
+        }
+
+        let MachineToken { access_token, expires_in } = self.ask().await?;
+        let credential = Arc::new(GcpCredential { bearer: access_token });
+        let lifetime = Duration::from_secs(expires_in.into()).saturating_sub(RENEWED_BEFORE);
+        *token = Some((Arc::clone(&credential), Instant::now() + lifetime));
+        Ok(credential)
     }
 }
