@@ -90,15 +90,12 @@ impl Application {
         match &self.work {
             Work::Script { text } if names(&text.to_ascii_lowercase()) => Use::Named,
             Work::Program { program, files, .. } if program.pyspark.is_some() => {
-                let sources = files.iter().chain([&self.path]).filter(|path| path.is_file());
+                let sources =
+                    files.iter().chain([&self.path]).filter(|path| path.is_file() && !is_archive(path));
                 let mut texts =
                     sources.filter_map(|path| beginning(path).ok()).chain([program.arguments.concat()]);
-                // What is in an archive cannot be seen from here.
-                let has_archive = files.iter().any(|path| {
-                    path.extension()
-                        .is_some_and(|end| ["zip", "egg", "whl", "jar"].iter().any(|own| end == *own))
-                });
-                if has_archive || texts.any(|text| names(&text)) { Use::Named } else { Use::Possible }
+                // Archives are not searched: the libraries in them name every cloud, and a personal login must not travel for that.
+                if texts.any(|text| names(&text)) { Use::Named } else { Use::Possible }
             }
             Work::Script { .. } | Work::Program { .. } => Use::No,
             Work::Shell => Use::Possible,
@@ -248,6 +245,10 @@ fn python_shell(flags: &crate::cli::Submission) -> Result<Application, Failure> 
     let program = described(Path::new("shell"), &[], &files, Some(script))?;
     let work = Work::Program { program, files, not_here: None };
     Ok(Application { path: "-mfiresteel.shell".into(), resource: "shell".to_owned(), work })
+}
+
+fn is_archive(path: &Path) -> bool {
+    path.extension().is_some_and(|end| ["zip", "egg", "whl", "jar"].iter().any(|own| end == *own))
 }
 
 /// As much of a file as a script may have, whatever its encoding.

@@ -92,8 +92,12 @@ pub fn add_aws(conf: &mut Conf, usage: Use, is_cluster_mode: bool) {
 /// Adds the content of Google's application default credentials, which a worker cannot read where they are.
 pub fn add_google(conf: &mut Conf, usage: Use) {
     if let Some(path) = variable("GOOGLE_APPLICATION_CREDENTIALS") {
-        let content = std::fs::read_to_string(&path).ok().filter(|_| usage >= Use::Possible);
-        conf.extend(content.map(|content| (format!("{STORE}{GOOGLE_CREDENTIALS}"), content)));
+        let (name, value) = match std::fs::read_to_string(&path) {
+            Ok(content) => (GOOGLE_CREDENTIALS, content),
+            // Workers that lack it too fail, and do not sign as their machine.
+            Err(_) => ("google_application_credentials", path),
+        };
+        conf.extend((usage >= Use::Possible).then(|| (format!("{STORE}{name}"), value)));
     } else if usage == Use::Named {
         let path =
             std::env::home_dir().map(|home| home.join(".config/gcloud/application_default_credentials.json"));

@@ -5,6 +5,7 @@ import json
 import ssl
 import subprocess
 import sys
+import zipfile
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
@@ -292,6 +293,31 @@ def test_the_default_credentials_of_google(machine, s3, bucket, mode):
 
     run = machine.submit(f"gs://{bucket.name}/t", mode)
     assert run.returncode == 0, run.stderr
+
+
+def test_the_machines_account_of_google_signs_where_it_is_named(machine, identities, s3, bucket):
+    machine.file(".config/gcloud/application_default_credentials.json", '{"type": "impersonated_service_account"}')
+    machine.env |= no_metadata(identities)
+    machine.conf |= {"spark.hadoop.fs.gs.storage.root.url": s3.url, "spark.hadoop.fs.gs.auth.type": "COMPUTE_ENGINE"}
+    bucket.allows = lambda _action, _key, request: request.headers.get("Authorization", "").startswith("Bearer machine")
+
+    run = machine.submit(f"gs://{bucket.name}/t")
+    assert run.returncode == 0, run.stderr
+
+
+def test_an_archive_sends_no_personal_login_along(machine, tmp_path_factory):
+    machine.file(".config/gcloud/application_default_credentials.json", '{"refresh_token": "personal-token"}')
+    machine.file(".aws/credentials", "[default]\naws_access_key_id=file\naws_secret_access_key=personal-key\n")
+    with zipfile.ZipFile(machine.home / "libraries.zip", "w") as archive:
+        archive.writestr("library.py", "SCHEMES = ['s3://', 'gs://']")
+
+    where = [f"--master={machine.cluster}", "--deploy-mode=cluster", "--py-files=libraries.zip"]
+    run = machine.run(machine.command[0], *where, machine.file("job.py", "import pyspark"))
+    assert run.returncode == 0, run.stderr
+
+    logs = list(tmp_path_factory.getbasetemp().glob("cluster*/firesteel-master/data/raft/log/db"))
+    assert logs
+    assert not any(b"personal-" in log.read_bytes() for log in logs)
 
 
 @pytest.mark.parametrize("variable", ["SSL_CERT_FILE", "AWS_CA_BUNDLE"])
