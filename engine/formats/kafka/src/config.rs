@@ -172,6 +172,10 @@ impl ClientConfig {
             match mechanism.as_str() {
                 named if named == msk::MECHANISM || named == "OAUTHBEARER" && names_msk => {
                     let jaas = given.remove("sasl.jaas.config").unwrap_or_default();
+                    if jaas_option(&jaas, "awsRoleAccessKeyId").is_some() {
+                        return Err(Condition::unsupported("awsRoleAccessKeyId")
+                            .instead("AWS_ACCESS_KEY_ID or a profile for the login that assumes the role"));
+                    }
                     let servers = properties.get("bootstrap.servers").map_or("", String::as_str);
                     tokens = Some(TokenSource::Msk(MskLogin::new(servers, &jaas)));
                     "OAUTHBEARER".clone_into(&mut mechanism);
