@@ -114,6 +114,18 @@ def test_an_overwrite_spares_a_partition_below_its_location(spark, sql, bucket, 
     assert sql("SELECT * FROM t") == [["ben", "1"]]
 
 
+@pytest.mark.parametrize("directory", ["t/day=1", "t/2026/01"])
+def test_a_partition_in_its_table_under_another_name_of_the_store(spark, sql, database, container, directory):
+    alias = str(container).replace("abfss:", "wasbs:").replace(".dfs.", ".blob.")
+    spark.conf.set("fs.azure.account.key.team.blob.core.windows.net", "a2V5")
+    spark.range(1).write.parquet(f"{container}/{directory}")
+    sql(f"CREATE TABLE t (id LONG, day STRING) USING parquet PARTITIONED BY (day) LOCATION '{container}/t'")
+    sql(f"ALTER TABLE t ADD PARTITION (day = '1') LOCATION '{alias}/{directory}'")
+
+    sql("INSERT OVERWRITE t VALUES (7, '1'), (8, '2')")
+    assert sql("SELECT * FROM t") == [[7, "1"], [8, "2"]]
+
+
 def test_a_date_is_found_however_its_partition_spells_it(sql, glue, database, bucket, crawl):
     bucket.put({"raw/1/a": "ana\n", "raw/2/a": "ben\n"})
     crawl(LAZY, {}, {}, {"name": "string"}, {"2024-1-6": f"{bucket}/raw/1", "2024-02-01": f"{bucket}/raw/2"})

@@ -4,8 +4,10 @@
 //! decision for that of the write. So only a driver that dies between these decisions leaves a part of the rows.
 
 use super::journal::additions;
-use super::layout::{file_name, parent};
+use super::layout::{MARKER, ancestors, file_name, join, parent, relative};
 use super::protocol::Vote;
+use super::record::WriteRecord;
+use super::storage::{ObjectStorage, Storage};
 use super::{Directory, DirectoryTarget, DirectoryWrite, IfExists, OverwriteScope};
 use crate::files::directories::is_hdfs;
 use datafusion::common::exec_err;
@@ -43,9 +45,43 @@ fn authority(store: &ObjectStoreUrl) -> &str {
     store.as_str().split_once("://").map_or("", |(_, authority)| authority)
 }
 
+/// A store may have several names, as HDFS has after a move to a name service or ViewFS. A location inside the table would then be locked
+/// twice, and the write would wait for itself. It is recognised by the write's own marker file above it.
+async fn by_the_tables_name(
+    runtime: &RuntimeEnv,
+    directory: &Directory,
+    own: OwnLocation,
+) -> Result<OwnLocation> {
+    if authority(&own.store) == authority(directory.store()) {
+        return Ok(own);
+    }
+
+    let storage = ObjectStorage::new(runtime.object_store(&own.store)?);
+    let location = own.path.to_string();
+    for above in ancestors(&location) {
+        let marker = WriteRecord { storage: &storage, target: above, name: &directory.name }.file(MARKER);
+        // Nobody needs the right to look above a location.
+        if let Ok(Some(_)) = storage.size(&marker).await {
+            let path = join(directory.target.path.as_ref(), relative(above, &location));
+            return Ok(OwnLocation { store: directory.store().clone(), path: Path::parse(path)?, ..own });
+        }
+    }
+    Ok(own)
+}
+
 impl Relocation {
-    /// Touches nothing.
-    pub fn of(directory: &Directory, mut locations: Vec<OwnLocation>) -> Result<Self> {
+    /// Changes nothing.
+    pub async fn of(
+        runtime: &RuntimeEnv,
+        directory: &Directory,
+        locations: Vec<OwnLocation>,
+    ) -> Result<Self> {
+        let renamed =
+            Vec::from_iter(locations.into_iter().map(|own| by_the_tables_name(runtime, directory, own)));
+        Self::plan(directory, stream::iter(renamed).buffered(MOVED_AT_ONCE).try_collect().await?)
+    }
+
+    fn plan(directory: &Directory, mut locations: Vec<OwnLocation>) -> Result<Self> {
         let mut relocation = Self { directory: directory.clone(), outside: Vec::new() };
         let DirectoryTarget { store, path, write } = &directory.target;
         locations.sort_by_cached_key(|own| {
@@ -159,12 +195,12 @@ async fn bring(
     to: Path,
     is_same_store: bool,
 ) -> Result<()> {
-    if is_same_store {
-        return Ok(if is_hdfs(source.as_ref()) {
-            source.rename(&from, &to).await
-        } else {
-            source.copy(&from, &to).await
-        }?);
+    if is_same_store && !is_hdfs(source.as_ref()) {
+        return Ok(source.copy(&from, &to).await?);
+    }
+    // HDFS renames nothing from one encryption zone or mount point to another.
+    if is_same_store && source.rename(&from, &to).await.is_ok() {
+        return Ok(());
     }
 
     let mut bytes = source.get(&from).await?.into_stream();

@@ -35,7 +35,7 @@ pub async fn commit_with_catalog(
     change: &Arc<dyn CatalogChange>,
     on_disk: Option<&DiskCommit<'_>>,
 ) -> Result<()> {
-    let relocation = Relocation::of(directory, change.prepare(messages).await?)?;
+    let relocation = Relocation::of(runtime, directory, change.prepare(messages).await?).await?;
     let attempts = CommitMessage::attempts(messages);
     if let Some(commit) = on_disk.filter(|_| directory.is_local()) {
         let own_commit = Box::pin(async {
