@@ -133,13 +133,17 @@ def test_only_registered_partitions_have_rows(pair, spark, t, path):
 
 @pytest.fixture
 def relay(hive_settings):
-    """A handler that passes on to the metastore. It loses the first answer to `lock`."""
+    """A handler that passes on to the metastore. It loses the first answer to `lock`, and is then away for some connections."""
     port = int(hive_settings["spark.hadoop.hive.metastore.uris"].rpartition(":")[2])
 
     class Relay(socketserver.BaseRequestHandler):
         has_lost = False
+        refusals = 5
 
         def handle(self):
+            if Relay.has_lost and Relay.refusals:
+                Relay.refusals -= 1
+                return
             with socket.create_connection(("127.0.0.1", port)) as target:
                 other = {target: self.request, self.request: target}
                 while data := (end := select.select(list(other), [], [])[0][0]).recv(1 << 16):

@@ -14,6 +14,9 @@ const LOCK_POLL: Duration = Duration::from_millis(100);
 /// The server ends a lock that is silent for five minutes, unless it is told otherwise.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(30);
 const ATTEMPTS: usize = 3;
+/// An answer is usually lost because the metastore restarts.
+const RESTART_WAIT: Duration = Duration::from_secs(120);
+const RESTART_POLL: Duration = Duration::from_secs(1);
 
 impl ThriftClient {
     pub(super) async fn swap_under_lock(self, old: Table, new: Table, parameter: String) -> Result<()> {
@@ -66,9 +69,13 @@ impl ThriftClient {
                 answer => return answer,
             };
 
-            let shown = self
-                .call(&SHOW_LOCKS, json!([{ "Database": table.database_name, "Table": table.name }]))
-                .await?;
+            let of_table = json!([{ "Database": table.database_name, "Table": table.name }]);
+            let shown =
+                past_a_restart(|| self.call(&SHOW_LOCKS, of_table.clone())).await.map_err(|error| {
+                    MetastoreError::Failed(format!(
+                        "{error}. A lock of {agent} may remain, which Hive's SHOW LOCKS names"
+                    ))
+                })?;
             if let Some(own) =
                 shown["Locks"].as_array().into_iter().flatten().find(|lock| lock["Agent"] == agent)
             {
@@ -91,13 +98,21 @@ impl ThriftClient {
     }
 
     async fn unlock(&self, id: &Value) -> Result<()> {
-        let mut attempts = 1;
-        loop {
-            match self.call(&UNLOCK, id.clone()).await {
-                Err(MetastoreError::Failed(_)) if attempts < ATTEMPTS => attempts += 1,
-                Ok(_) | Err(MetastoreError::NotFound(_)) => return Ok(()),
-                Err(error) => return Err(error),
+        match past_a_restart(|| self.call(&UNLOCK, id.clone())).await {
+            Ok(_) | Err(MetastoreError::NotFound(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+async fn past_a_restart<F: Future<Output = Result<Value>>>(call: impl Fn() -> F) -> Result<Value> {
+    let begun = Instant::now();
+    loop {
+        match call().await {
+            Err(MetastoreError::Failed(_)) if begun.elapsed() < RESTART_WAIT => {
+                tokio::time::sleep(RESTART_POLL).await
             }
+            answer => return answer,
         }
     }
 }
