@@ -78,12 +78,13 @@ def test_a_namenode_that_is_away_is_named(session):
 
 
 def test_viewfs_follows_its_mount_table(session, path):
-    spark = session({"spark.hadoop.fs.viewfs.mounttable.Lake.link./raw/Sales": path})
+    link = "spark.hadoop.fs.viewfs.mounttable.Lake.link."
+    spark = session({f"{link}/raw/Sales": path, f"{link}/cloud": "s3a://lake"})
     for mode, count in [("error", 2), ("append", 4), ("overwrite", 2)]:
         spark.range(2).write.parquet("viewfs://Lake/raw/Sales/t", mode)
         assert spark.read.parquet(f"{path}/t").count() == count
         assert spark.read.parquet("viewfs://Lake/raw/Sales/t").count() == count
 
-    for address, why in [("viewfs://Lake/raw", "mount point"), ("viewfs://Lake/other/t", "mounts it")]:
+    for below, why in [("raw", "mount point"), ("other/t", "mounts it"), ("cloud/t", "is a link to s3a")]:
         with pytest.raises(Exception, match=why):
-            spark.read.parquet(address)
+            spark.read.parquet(f"viewfs://Lake/{below}")

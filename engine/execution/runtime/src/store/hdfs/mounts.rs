@@ -9,6 +9,8 @@ pub struct MountTable {
     /// Each with a slash at its end.
     mount_points: Vec<String>,
     has_fallback: bool,
+    /// The mount points of other file systems, with their targets. The library would refuse the whole table for them.
+    foreign: Vec<(String, String)>,
 }
 
 impl MountTable {
@@ -20,14 +22,24 @@ impl MountTable {
             |key: &String| key.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(&prefix));
         let links = Vec::from_iter(settings.extract_if(.., |key, _| is_own(key)));
 
-        let mut table = Self { name: name.to_owned(), mount_points: Vec::new(), has_fallback: false };
+        let mut table = Self {
+            name: name.to_owned(),
+            mount_points: Vec::new(),
+            has_fallback: false,
+            foreign: Vec::new(),
+        };
         let fallback = format!("{prefix}Fallback");
         for (key, target) in links {
             let host_end = target.match_indices('/').nth(2).map_or(target.len(), |(at, _)| at);
             let target = target[..host_end].to_lowercase() + &target[host_end..];
             match key[prefix.len()..].strip_prefix('.') {
                 Some(path) => {
-                    table.mount_points.push(format!("{}/", path.trim_end_matches('/')));
+                    let mount_point = format!("{}/", path.trim_end_matches('/'));
+                    table.mount_points.push(mount_point.clone());
+                    if !target.starts_with("hdfs:") {
+                        table.foreign.push((mount_point, firesteel_common::redacted(&target).into_owned()));
+                        continue;
+                    }
                     settings.entry(fallback.clone()).or_insert_with(|| target.clone());
                     settings.insert(format!("{prefix}.{path}"), target);
                 }
@@ -47,6 +59,9 @@ impl MountTable {
             self.mount_points.iter().find(|mount| mount.starts_with(&directory) && **mount != directory)
         {
             return Err(format!("it has the mount point {below} below it; name each mount point by itself"));
+        }
+        if let Some((mount, target)) = self.foreign.iter().find(|(mount, _)| directory.starts_with(mount)) {
+            return Err(format!("{mount} is a link to {target}, which is not HDFS; use that address"));
         }
         match self.has_fallback || self.mount_points.iter().any(|mount| directory.starts_with(mount)) {
             true => Ok(()),
