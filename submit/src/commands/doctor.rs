@@ -204,7 +204,11 @@ fn grants(warehouse: &str, workers: &[&WorkerInfo]) -> Outcome {
             "let only the workers' user enter it, with chmod o-rwx, and submit in cluster mode",
         );
     }
-    Outcome::Good("sandboxes hide the tables that exist when an application starts".to_owned())
+    let unseen = match std::path::Path::new(path).exists() {
+        true => "",
+        false => "; the warehouse is not on this machine, so who else can enter it is not checked",
+    };
+    Outcome::Good(format!("sandboxes hide the tables that exist when an application starts{unseen}"))
 }
 
 fn disk_space(disk: &DiskSpace) -> Outcome {

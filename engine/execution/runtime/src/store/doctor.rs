@@ -10,7 +10,7 @@ use firesteel_common::hadoop::{GoogleLogin, StoreSettings, USER};
 use firesteel_common::store_check::{Finding, Verdict};
 use firesteel_sources::aws::{AwsAccount, AwsClient, AwsIdentity};
 use firesteel_sources::directory::CONTROL_DIRECTORY;
-use firesteel_sources::files::directories::delete_if_empty;
+use firesteel_sources::files::directories::{delete_if_empty, is_directory};
 use firesteel_sources::files::listing::with_short_first_page;
 use futures::{StreamExt, TryStreamExt};
 use object_store::path::Path;
@@ -107,6 +107,14 @@ pub async fn examine(written: &str, mut options: Vec<(String, String)>) -> Vec<F
 
     let login = match &bucket {
         Some(bucket) => aws_login(bucket, &settings, &factory).await,
+        None if kind == Kind::Hdfs && needs_kerberos(&settings) && settings.option(&[USER]).is_none() => {
+            finding(
+                "login",
+                Verdict::Bad,
+                "Kerberos, without a ticket",
+                "run kinit, or give --principal and --keytab",
+            )
+        }
         None => good("login", other_login(kind, &settings)),
     };
     if login.verdict == Verdict::Bad {
@@ -199,14 +207,20 @@ fn other_login(kind: Kind, settings: &StoreSettings) -> String {
             _ => "gcloud's default credentials, or else the machine's service account",
         }
         .to_owned(),
-        Kind::Hdfs
-            if settings.option(&["hadoop.security.authentication"]).is_some_and(|how| how != "simple") =>
-        {
-            "Kerberos".to_owned()
+        Kind::Hdfs => {
+            let of_process = || std::env::var("HADOOP_USER_NAME").or_else(|_| std::env::var("USER")).ok();
+            let user = settings.option(&[USER]).map(str::to_owned).or_else(of_process);
+            let how = if needs_kerberos(settings) { ", by Kerberos" } else { "" };
+            format!("the user {}{how}", user.as_deref().unwrap_or("of this process"))
         }
-        Kind::Hdfs => format!("the user {}", settings.option(&[USER]).unwrap_or("of this process")),
         _ => "as the address says".to_owned(),
     }
+}
+
+fn needs_kerberos(settings: &StoreSettings) -> bool {
+    settings
+        .option(&["hadoop.security.authentication"])
+        .is_some_and(|how| !how.eq_ignore_ascii_case("simple"))
 }
 
 /// Also returns whether the path is a file.
@@ -232,6 +246,14 @@ async fn writes(store: &Remote, path: &Path, rights: &Rights) -> Vec<Finding> {
     let control = path.clone().join(CONTROL_DIRECTORY);
     let directory = control.clone().join(format!("doctor-{}", uuid::Uuid::new_v4().simple()));
     let [file, copy] = ["file", "copy"].map(|name| directory.clone().join(name));
+
+    // The files bring their directories with them, also those of a mistyped path.
+    let mut outermost_new = control;
+    while let Some(parent) = outermost_new.parent().filter(|parent| !parent.is_root())
+        && !is_directory(store, &parent).await
+    {
+        outermost_new = parent;
+    }
 
     let written = store.put(&file, PutPayload::from_static(b"doctor")).await;
     let mut findings = vec![outcome("write", &written, rights.write)];
@@ -267,6 +289,6 @@ async fn writes(store: &Remote, path: &Path, rights: &Rights) -> Vec<Finding> {
         last.hint += &format!(". The files in /{directory} stay");
     }
     findings.push(last);
-    let _ = delete_if_empty(store, &control).await;
+    let _ = delete_if_empty(store, &outermost_new).await;
     findings
 }
