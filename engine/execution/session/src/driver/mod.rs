@@ -225,6 +225,12 @@ async fn run_statements(
         Arc::new(ClusterBackend::new(&launch.application, &settings, channels, &attached, registry));
     let ctx = backend.context(&settings, runtime)?;
     tokio::spawn(end_when_terminated(Arc::clone(backend.writes())));
+    // The console shows its dialect.
+    if !launch.conf.contains_key(firesteel_common::settings::DIALECT.about.name)
+        && console::split(&sql).is_none()
+    {
+        crate::sql::spark_differences::tell_from_now_on(&ctx);
+    }
     let session = Session::new(Arc::clone(&backend), ctx, settings.working_directory);
     let run = async {
         if launch.is_shell {

@@ -8,4 +8,5 @@ pub mod run;
 pub mod script;
 mod secrets;
 pub(crate) mod set;
+pub mod spark_differences;
 pub mod statement;

@@ -115,6 +115,7 @@ async fn run_statement<B: Backend, R: Results>(
         Ok(logical) => logical,
         Err(error) => return Err(advised(error).await),
     };
+    super::spark_differences::tell(ctx, &logical, &statement.text);
     match &logical {
         LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) => {
             let Some(table) = NewTable::plan(&ctx.state(), create).await? else { return Ok(0) };
