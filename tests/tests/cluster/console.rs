@@ -24,6 +24,10 @@ async fn open(cluster: &Cluster, by_keyboard: bool) -> Option<Browser> {
     Some(browser)
 }
 
+async fn choose_firesteels_dialect(browser: &mut Browser) {
+    browser.eval("document.querySelector('[name=dialect]').value = 'firesteel'").await;
+}
+
 async fn run(browser: &mut Browser, ends: &str) {
     match browser.by_keyboard {
         true => {
@@ -60,6 +64,7 @@ async fn from_a_typing_error_to_a_download(by_keyboard: bool) {
     let cluster = Cluster::start(1, 2);
     cluster.script("sales.csv", "region,amount\n<b>north</b>,10\n=south,-32\nwest,9\nwest,100\n");
     let Some(mut browser) = open(&cluster, by_keyboard).await else { return };
+    choose_firesteels_dialect(&mut browser).await;
     browser.write("[name=directory]", cluster.dir().to_str().unwrap()).await;
     let typed = "CREATE VIEW sales AS FROM 'sales.csv';\nSELECT region, sum(amuont) AS total FROM sales GROUP BY region ORDER BY region";
     browser.write("#script", typed).await;
@@ -118,6 +123,7 @@ async fn from_a_typing_error_to_a_download_by_keyboard_alone() {
 async fn a_parquet_download_has_all_rows_with_their_values() {
     let cluster = Cluster::start(1, 2);
     let Some(mut browser) = open(&cluster, false).await else { return };
+    choose_firesteels_dialect(&mut browser).await;
     let query = "SELECT value + 9007199254740993 AS n, CAST('12345678901234567890.123' AS DECIMAL(30, 3)) AS d, value / 7.0 AS f,
         CAST('NaN' AS DOUBLE) AS nan, CAST('-inf' AS FLOAT) AS low, nullif(concat('ä\"', value % 2), 'ä\"1') AS s, DATE '2026-01-05' AS day,
         TIMESTAMP '2026-01-05 01:02:03.000000004' AT TIME ZONE 'Asia/Tokyo' AS t, [value, NULL] AS a, named_struct('x', true) AS o,
@@ -142,7 +148,6 @@ async fn a_table_of_sparks_dialect_is_browsed_and_read_by_the_other() {
     // It starts a runtime of its own.
     let cluster = tokio::task::block_in_place(|| Cluster::start_replicated_with(1, 1, 2, &flags));
     let Some(mut browser) = open(&cluster, false).await else { return };
-    browser.eval("document.querySelector('[name=dialect]').value = 'spark'").await;
     let typed = "CREATE DATABASE shop;
 CREATE TABLE shop.sales (region STRING COMMENT '<i>where</i>', amount DECIMAL(7, 2), day DATE) USING parquet PARTITIONED BY (day);
 INSERT INTO shop.sales VALUES (\"<b>north</b>\", 10.5, DATE '2026-01-05'), ('south', NULL, DATE '2026-01-05');
@@ -178,7 +183,7 @@ SELECT 1; SELECT amuont FROM shop.sales";
 
     browser.follow("Query in the console").await;
     assert_eq!(browser.eval(&texts("#tables summary")).await, json!(["shop.regions", "shop.sales"]));
-    browser.eval("document.querySelector('[name=dialect]').value = 'firesteel'").await;
+    choose_firesteels_dialect(&mut browser).await;
     // The editor holds a query of the table already.
     browser.eval("document.querySelector('#script').value = ''").await;
     browser.write("#script", "SELECT * FROM shop.sales ORDER BY region").await;

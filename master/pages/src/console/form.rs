@@ -15,6 +15,7 @@ use url::form_urlencoded;
 use uuid::Uuid;
 
 const EXAMPLE: &str = "SELECT region, sum(amount) FROM 'sales.csv' GROUP BY region";
+const SPARK_EXAMPLE: &str = "SELECT region, sum(amount) FROM parquet.`sales` GROUP BY region";
 const SPARK: &str = "spark";
 const SCRIPT_BYTES_MAX: usize = 1 << 20;
 /// As `submit` sends it.
@@ -134,6 +135,12 @@ impl Form {
         }))
     }
 
+    /// For somebody who has run nothing here. A posted form without a dialect still means Firesteel's, as programs expect.
+    pub fn start_in(&mut self, directory: String) {
+        self.directory = directory;
+        self.is_spark = true;
+    }
+
     pub fn suggest_spark(&mut self, script: String) {
         (self.script, self.is_spark) = (script, true);
     }
@@ -156,12 +163,13 @@ impl Form {
 
     pub fn editor(&self, view: &View) -> Markup {
         let rows = (self.script.lines().count() + 1).clamp(6, 24);
+        let example = if self.is_spark { SPARK_EXAMPLE } else { EXAMPLE };
         html! {
             form.console method="post" action="/sql" {
                 label.hidden for="script" { "Statements, separated by semicolons" }
                 div.editor {
                     // Browsers drop a first line break.
-                    textarea #script name="script" rows=(rows) placeholder=(EXAMPLE) spellcheck="false" autocomplete="off" autocapitalize="off"
+                    textarea #script name="script" rows=(rows) placeholder=(example) spellcheck="false" autocomplete="off" autocapitalize="off"
                         required autofocus { "\n" (self.script) }
                     div #completions {}
                 }
@@ -170,8 +178,8 @@ impl Form {
                     button.button type="submit" name="act" value="explain" { "Explain" }
                     span.quiet.keys { kbd { "Ctrl" } " " kbd { "Enter" } " runs, " kbd { "Tab" } " completes" }
                     label.dialect { "Dialect " select name="dialect" {
-                        option value="firesteel" selected[!self.is_spark] { "Default" }
                         option value=(SPARK) selected[self.is_spark] { "Spark" }
+                        option value="firesteel" selected[!self.is_spark] { "Firesteel" }
                     } }
                     label.directory { "Directory " input name="directory" value=(self.directory) placeholder="on the workers: /data"; }
                 }

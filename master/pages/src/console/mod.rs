@@ -47,7 +47,7 @@ pub async fn page(view: View, headers: HeaderMap, Query(target): Query<Target>) 
     let mut form = Form::empty(&view, workplace::user(&view, &headers));
     match workplace::runs(&view, &form.user).first() {
         Some(last) => form.take_settings(&last.spec),
-        None => form.directory = workplace::last_directory(&view, &form.user),
+        None => form.start_in(workplace::last_directory(&view, &form.user)),
     }
     if let Some(query) = target.first_rows(ROWS_SUGGESTED) {
         form.suggest_spark(query);

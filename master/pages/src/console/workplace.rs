@@ -156,7 +156,10 @@ pub async fn aside(view: &View, user: &str, current: Option<&Application>) -> Ma
         section.card #tables {
             h2 { "Tables" }
             @if tables.is_empty() && stored.as_ref().is_none_or(Vec::is_empty) {
-                p.note { "In the default dialect files need no declaration: " code { "FROM 'sales.csv'" } ". External tables and views that you create in it stay here." }
+                p.note {
+                    "Files need no declaration: " code { "FROM parquet.`sales`" } " in Spark's dialect, and " code { "FROM 'sales.csv'" }
+                    " in Firesteel's. Tables and views that you create appear here."
+                }
             }
             @for table in &tables { (with_columns(table, tables.len() == 1)) }
             div.stored { @for table in stored.iter().flatten() { (with_columns(table, false)) } }
