@@ -45,6 +45,7 @@ absolute() {
 # The comment at the top of a script is its help.
 print_help() {
     sed -n '2,/^[^#]/{/^#/s/^# \{0,1\}//p;}' "$0" |
+        if [ -n "$one_command" ]; then sed -E 's/scripts\/(start|stop)-all.sh/firesteel \1/'; else cat; fi |
         if [ -n "$prefix" ]; then sed "s|scripts/||g; s|target/release/||g; s|^conf/|PREFIX/etc/firesteel/|"; else cat; fi
 }
 
@@ -69,6 +70,10 @@ cargo_profile=release
 bin_dir=$(absolute "${FIRESTEEL_BIN_DIR:-$target_dir/release}" "$PWD")
 submit=$bin_dir/submit
 [ ! "$(command -v submit)" -ef "$submit" ] || submit=submit
+
+# `firesteel start` and `firesteel stop` set it.
+one_command=${FIRESTEEL_ONE_COMMAND:-}
+unset FIRESTEEL_ONE_COMMAND
 
 make_private_dir() {
     (umask 077 && mkdir -p "$1") || fail "cannot create the directory $1"

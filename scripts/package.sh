@@ -31,8 +31,8 @@ tar=(tar --owner=0 --group=0 --numeric-owner)
 # What links lead to, without what needs the sources.
 "${tar[@]}" -chf "$staging/all.tar" --exclude={package,release,run,test}.sh --exclude={check,get,make,test}'-*.sh' \
     --exclude=scripts/{Containerfile,install,testing} -C "$staging" "$name"
-# Spark's commands stay links.
-for command in spark-submit spark-sql pyspark; do
+# Its other names stay links.
+for command in firesteel spark-submit spark-sql pyspark; do
     ln -s submit "$staging/$name/bin/$command"
     "${tar[@]}" -rf "$staging/all.tar" -C "$staging" "$name/bin/$command"
 done

@@ -48,6 +48,14 @@ pub fn now_ms() -> u64 {
     now.as_millis().try_into().unwrap_or(u64::MAX)
 }
 
+/// As [`lines`], for a text that recommends commands: under the name that the user has typed.
+pub fn hint(text: &str) -> String {
+    match std::env::args_os().next().is_some_and(|program| crate::one_command::is_called(&program)) {
+        true => lines(&crate::one_command::in_own_words(text)),
+        false => lines(text),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

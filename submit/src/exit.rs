@@ -52,6 +52,11 @@ impl Exit {
     }
 }
 
+/// Prints a line to standard error, if that is open.
+pub fn note(line: &str) {
+    drop(writeln!(anstream::stderr(), "{}", display::one_line(line)));
+}
+
 /// Prints `warning:` and `hint:` to standard error: it goes on all the same.
 pub fn warn(message: &str, hint: &str) {
     let yellow = AnsiColor::Yellow.on_default().bold();
@@ -60,7 +65,7 @@ pub fn warn(message: &str, hint: &str) {
     // A closed standard error cannot be told anything.
     drop(writeln!(stderr, "{yellow}warning:{yellow:#} {}", display::lines(message)));
     if !hint.is_empty() {
-        drop(writeln!(stderr, "{cyan}hint:{cyan:#} {}", display::lines(hint)));
+        drop(writeln!(stderr, "{cyan}hint:{cyan:#} {}", display::hint(hint)));
     }
 }
 
@@ -110,7 +115,7 @@ impl Failure {
         // A closed standard error cannot be told anything.
         drop(writeln!(stderr, "{red}error:{red:#} {}", display::lines(&self.message)));
         if !self.hint.is_empty() {
-            drop(writeln!(stderr, "{cyan}hint:{cyan:#} {}", display::lines(&self.hint)));
+            drop(writeln!(stderr, "{cyan}hint:{cyan:#} {}", display::hint(&self.hint)));
         }
     }
 

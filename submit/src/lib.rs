@@ -12,7 +12,9 @@ mod inline;
 mod keys;
 mod log;
 mod master;
+mod one_command;
 mod output;
+mod own_cluster;
 mod progress;
 mod pyspark;
 mod refusal;
@@ -25,8 +27,9 @@ mod user;
 use cli::{Cli, ColorWhen, Command, Common, ConfigCommand, Submission};
 use exit::{Exit, Failure};
 use firesteel_common::ApplicationKind;
-use firesteel_common::settings::{MASTER, Property};
+use firesteel_common::settings::{DIALECT, MASTER, Property};
 use master::Cluster;
+use one_command::Request;
 use security::Security;
 use settings::Sources;
 use spark_commands::SparkCommand;
@@ -48,8 +51,17 @@ pub fn main() -> ExitCode {
             Err(failure) => return failed(&failure),
         }
     }
-    let cli = match cli::parse(arguments) {
-        Ok(cli) => spark_command.into_iter().fold(cli, cli::as_spark_command),
+    let request = match arguments.first().is_some_and(|program| one_command::is_called(program)) {
+        true => one_command::parse(arguments),
+        false => cli::parse(arguments).map(|cli| Request::Submit(Box::new(cli))),
+    };
+    let cli = match request {
+        Ok(Request::Submit(cli)) => spark_command.into_iter().fold(*cli, cli::as_spark_command),
+        Ok(Request::Script(name, arguments)) => return failed(&own_cluster::run_script(name, &arguments)),
+        Ok(Request::Help) => {
+            return output::print(one_command::HELP)
+                .map_or_else(|failure| failed(&failure), |()| code(Exit::Success));
+        }
         Err(error) => {
             // Help and version are "errors" that succeed. A closed standard output is nobody's fault.
             drop(error.print());
@@ -119,7 +131,15 @@ fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
         }
         Some(command) => {
             let sources = sources(&common, &submission)?;
+            if submission.is_one_command && common.master.is_none() && sources.find(&MASTER).is_none() {
+                return commands::without_cluster(&command);
+            }
             let url = settings::resolve_master(&common, &sources)?;
+            if submission.is_one_command && !common.quiet {
+                let origin = sources.find_property(&MASTER).filter(|_| common.master.is_none());
+                let origin = origin.map_or(MASTER.about.flag, |said| &said.origin);
+                exit::note(&one_command::on_cluster(&url.to_string(), origin));
+            }
             let security = Security::load(settings::resolve_security_dir(&common, &sources), &url)?;
             block_on(commands::run(command, url, security, common.quiet))
         }
@@ -150,7 +170,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     }
     let is_for_spark = application.kind().uses_spark_connect() || submission.dialect.is_some();
     if is_for_spark
-        && submission.spark_command.is_none()
+        && !submission.follows_spark()
         && std::env::var("HADOOP_CONF_DIR").is_ok_and(|path| !path.is_empty())
     {
         exit::warn(
@@ -174,12 +194,15 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
         let format = commands::syncs::format_of(&submission)?;
         return block_on(commands::syncs::run(common, submission, sources, text.clone(), format));
     }
+    if submission.is_one_command && application.kind() == ApplicationKind::Sql {
+        sources.defaults.insert(0, Property::of(DIALECT.about.name, "spark"));
+    }
     let resolve = |sources: &Sources| {
         let mut settings =
             settings::resolve(&common, &submission, sources, application.kind(), &application.resource)?;
 
         settings.ignored.extend(ignored_flags.iter().cloned());
-        if application.kind().uses_spark_connect() || submission.spark_command.is_some() {
+        if application.kind().uses_spark_connect() || submission.follows_spark() {
             settings.default_to_local();
         }
         settings.follow_spark_command(&submission, sources)?;
@@ -196,6 +219,14 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     let key =
         submission.idempotency_key.clone().unwrap_or_else(|| format!("{:032x}", rand::random::<u128>()));
     application.check_mode(settings.spec.deploy_mode)?;
+    if submission.is_one_command && local.is_none() {
+        if !settings.has_master() {
+            return Err(Failure::usage("cluster mode needs a cluster").hint(one_command::FOR_A_CLUSTER));
+        }
+        if !common.quiet {
+            exit::note(&one_command::on_cluster(&settings.master()?.to_string(), settings.master_origin()));
+        }
+    }
     let (master, manager, authorities) = match local {
         Some(name) => (name, run::Manager::local(), None),
         None => {
@@ -249,7 +280,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
 
 /// What is sent along has to be known before the other settings.
 fn follow_file_settings(common: &Common, submission: &mut Submission) -> Result<(), Failure> {
-    let Sources { file, defaults, .. } = sources(common, submission)?;
+    let Sources { file, defaults, .. } = written_sources(common, submission)?;
     let properties = [defaults, file].concat();
 
     if submission.is_jar() {
@@ -294,11 +325,20 @@ fn read_site(path: &Path) -> Result<Vec<Property>, Failure> {
     settings::hadoop_site::parse_site(path, &read).map_err(|error| unreadable(error.to_string()))
 }
 
-/// Reads what is not on the command line. Spark's commands also read what they read in Spark, as the weakest of its kind.
+/// What is not on the command line.
 fn sources(common: &Common, submission: &Submission) -> Result<Sources, Failure> {
+    let mut sources = written_sources(common, submission)?;
+    if submission.is_one_command && common.master.is_none() && sources.find(&MASTER).is_none() {
+        sources.defaults.extend(own_cluster::master());
+    }
+    Ok(sources)
+}
+
+/// Files and variables. Spark's commands also read what they read in Spark, as the weakest of its kind.
+fn written_sources(common: &Common, submission: &Submission) -> Result<Sources, Failure> {
     let variable = |name: &str| std::env::var(name).ok();
     let of_spark =
-        |name: &str| variable(name).filter(|value| !value.is_empty() && submission.spark_command.is_some());
+        |name: &str| variable(name).filter(|value| !value.is_empty() && submission.follows_spark());
     let spark_directory = of_spark("SPARK_CONF_DIR").or_else(|| Some(of_spark("SPARK_HOME")? + "/conf"));
     let sites = [of_spark("HADOOP_CONF_DIR"), spark_directory.clone()]
         .into_iter()

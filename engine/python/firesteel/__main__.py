@@ -1,4 +1,6 @@
-"""`firesteel on`, `off` and `status`: which engine PySpark runs on in this environment."""
+"""The command `firesteel`. `on`, `off` and a bare `status` choose and show the engine of PySpark in this environment; the rest is
+`submit`'s.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +11,7 @@ import os
 import sys
 import sysconfig
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 COMMANDS = ("spark-submit", "spark-sql", "pyspark")
 # Spark's own command keeps this suffix while ours has its name.
@@ -48,14 +50,36 @@ def _print_status(hook: Any, directory: Path) -> None:
             print(f"{name} runs on {'Firesteel' if _is_ours(directory / name) else 'Spark'}")
 
 
+def _is_about_the_environment(arguments: list[str]) -> bool:
+    return arguments in ([], ["status"]) or arguments[0] in ("on", "off")
+
+
+def _become_submit(directory: Path, arguments: list[str]) -> NoReturn:
+    # With pipx and uv, or by its full path, the command runs outside of the environment that has PySpark.
+    has_other_python = "VIRTUAL_ENV" in os.environ or "CONDA_PREFIX" in os.environ
+    if not has_other_python and importlib.util.find_spec("pyspark") is not None:
+        os.environ["PATH"] = os.pathsep.join([str(directory), *os.get_exec_path()])
+
+    # `pip install --user` puts programs elsewhere than the environment's own.
+    places = [Path(sys.argv[0]).resolve().with_name("submit"), directory / "submit"]
+    program = next(filter(Path.exists, places), places[-1])
+    try:
+        os.execv(program, ["firesteel", *arguments])
+    except OSError as error:
+        sys.exit(f"error: cannot start {program}: {error.strerror}\nhint: install Firesteel again")
+
+
 def main() -> None:
+    directory = Path(sysconfig.get_path("scripts"))
+    if not _is_about_the_environment(sys.argv[1:]):
+        _become_submit(directory, sys.argv[1:])
+
     parser = argparse.ArgumentParser("firesteel", description="Chooses the engine of PySpark in this environment.")
     about = "on: Firesteel, whatever is installed later; off: Spark; status: show which"
     parser.add_argument("action", nargs="?", default="status", choices=["on", "off", "status"], help=about)
     action = parser.parse_args().action
 
     hook = importlib.import_module("_firesteel_hook")
-    directory = Path(sysconfig.get_path("scripts"))
     try:
         if action != "status":
             Path(hook.CHOICE_FILE).write_text(f"{action}\n", encoding="ascii")
@@ -64,6 +88,8 @@ def main() -> None:
         if action == "off":
             _restore_commands(directory)
         _print_status(hook, directory)
+        if not sys.argv[1:]:
+            print("`firesteel run job.py` runs a job; `firesteel --help` lists all commands", file=sys.stderr)
     except (OSError, ImportError) as error:
         sys.exit(f"error: {error}\nhint: {hook.SWITCH}=on or off chooses for one command")
 

@@ -330,7 +330,7 @@ pub enum MastersCommand {
 }
 
 impl Command {
-    pub(super) fn name(&self) -> &'static str {
+    pub fn name(&self) -> &'static str {
         match self {
             Self::List { .. } => "list",
             Self::Status { .. } => "status",

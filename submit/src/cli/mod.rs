@@ -94,8 +94,12 @@ pub fn commands() -> Vec<String> {
 /// # Errors
 /// clap's own, which print themselves (help and version are among them).
 pub fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
-    let mut args: Vec<OsString> = args.into_iter().collect();
-    let command = Cli::command().color(clap_color(&args));
+    parse_with(Cli::command(), args.into_iter().collect())
+}
+
+/// As [`parse`], with a definition whose names and help may have been changed.
+pub fn parse_with(definition: clap::Command, mut args: Vec<OsString>) -> Result<Cli, clap::Error> {
+    let command = definition.color(clap_color(&args));
     let matches = command.clone().try_get_matches_from(&args)?;
     let mut cli = Cli::from_arg_matches(&matches)?;
     // The shells take a submission's options, also behind their names. A program of such a name is still submitted.
@@ -105,7 +109,7 @@ pub fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Erro
     {
         let is_sql = name == "sql";
         args.remove(args.len() - words.len());
-        cli = parse(args)?;
+        cli = parse_with(command, args)?;
         (cli.submission.shell, cli.submission.python_shell) = (is_sql, !is_sql);
         return Ok(cli);
     }
@@ -119,8 +123,9 @@ pub fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Erro
         });
         if let Some(id) = stray {
             let message = format!(
-                "--{} is an option of a submission; `submit {}` does not take it there",
+                "--{} is an option of a submission; `{} {}` does not take it there",
                 id.replace('_', "-"),
+                command.get_name(),
                 sub.name()
             );
             return Err(command.clone().error(clap::error::ErrorKind::ArgumentConflict, message));

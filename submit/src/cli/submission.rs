@@ -46,9 +46,12 @@ pub struct Submission {
     /// `submit shell`
     #[arg(skip)]
     pub python_shell: bool,
-    /// The name that the program was started under, unless it is `submit`.
+    /// The name that the program was started under, if it is one of Spark's.
     #[arg(skip)]
     pub spark_command: Option<SparkCommand>,
+    /// Whether it was started as `firesteel`.
+    #[arg(skip)]
+    pub is_one_command: bool,
 
     /// Files that are sent along with a program or a PySpark script and lie in its working directory; may be repeated
     #[arg(long, value_name = "FILE,…", value_delimiter = ',')]
@@ -134,6 +137,11 @@ pub struct Submission {
 }
 
 impl Submission {
+    /// Whether it reads Spark's and Hadoop's files of settings, and needs no master.
+    pub fn follows_spark(&self) -> bool {
+        self.spark_command.is_some() || self.is_one_command
+    }
+
     pub fn is_jar(&self) -> bool {
         let extension = self.words.first().and_then(|first| Path::new(first).extension());
         extension.is_some_and(|extension| extension.eq_ignore_ascii_case("jar"))

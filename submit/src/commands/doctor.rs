@@ -1,7 +1,7 @@
 //! `submit doctor`: what commonly goes wrong, looked at from here.
 
 use super::{masters, workers};
-use crate::display::{duration, now_ms, one_line, plural};
+use crate::display::{self, duration, now_ms, one_line, plural};
 use crate::exit::{Exit, Failure};
 use crate::master::Cluster;
 use crate::output::print;
@@ -56,6 +56,11 @@ pub async fn run(cluster: &Cluster, url: &MasterUrl, security: &Security) -> Res
     report(checks)
 }
 
+pub fn run_without_cluster() -> Result<Exit, Failure> {
+    let outcome = Outcome::Good("none is named or started, so jobs run in local mode".to_owned());
+    report(vec![engine(), scratch(), Check { what: "cluster".to_owned(), outcome }])
+}
+
 /// `submit doctor URL`, which needs no cluster.
 pub fn check_store(url: &str, mut conf: BTreeMap<String, String>) -> Result<Exit, Failure> {
     if firesteel_common::gives_access(url) {
@@ -91,14 +96,14 @@ fn report(checks: Vec<Check>) -> Result<Exit, Failure> {
         match outcome {
             Outcome::Good(how) => print(&format!("ok    {what}: {}\n", one_line(&how)))?,
             Outcome::Soon(how, hint) => {
-                print(&format!("soon  {what}: {}\n      hint: {hint}\n", one_line(&how)))?;
+                print(&format!("soon  {what}: {}\n      hint: {}\n", one_line(&how), display::hint(hint)))?;
             }
             Outcome::Warning(how, hint) => {
-                print(&format!("warn  {what}: {}\n      hint: {hint}\n", one_line(&how)))?;
+                print(&format!("warn  {what}: {}\n      hint: {}\n", one_line(&how), display::hint(hint)))?;
             }
             Outcome::Bad(how, hint) => {
                 bad += 1;
-                print(&format!("BAD   {what}: {}\n      hint: {hint}\n", one_line(&how)))?;
+                print(&format!("BAD   {what}: {}\n      hint: {}\n", one_line(&how), display::hint(hint)))?;
             }
         }
     }

@@ -34,6 +34,18 @@ use firesteel_common::{MasterUrl, nearest};
 use firesteel_proto::v1::{ApplicationStatus, ListApplicationsRequest, MemberRole, WatchApplicationRequest};
 use tonic::Code;
 
+/// For `firesteel`, if no cluster is named and none is started.
+pub fn without_cluster(command: &Command) -> Result<Exit, Failure> {
+    match command {
+        Command::Doctor { .. } => doctor::run_without_cluster(),
+        _ => Err(Failure::new(
+            Exit::Unreachable,
+            "no cluster is running here, and runs in local mode leave no record",
+        )
+        .hint(crate::one_command::FOR_A_CLUSTER)),
+    }
+}
+
 /// Runs one command.
 pub async fn run(command: Command, url: MasterUrl, security: Security, quiet: bool) -> Result<Exit, Failure> {
     let cluster = Cluster::new(&url, security.credentials.clone(), quiet);

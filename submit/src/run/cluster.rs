@@ -118,10 +118,10 @@ impl<'a> Wait<'a> {
                 () = interrupts.recv() => {
                     reporter.clear();
                     let id = &self.id;
-                    reporter.note(&format!(
+                    reporter.note(&crate::display::hint(&format!(
                         "detached: {id} goes on in the cluster\n  see how it is doing: submit status {id}\n  \
                          read its output:      submit logs {id} -f\n  end it:               submit kill {id}"
-                    ));
+                    )));
                     return Err(Failure::quiet(Exit::Interrupted));
                 }
                 () = sleep_until(deadline) => {
@@ -197,7 +197,10 @@ impl<'a> Wait<'a> {
         if let Ok(Ok((data, _))) = tokio::time::timeout(Duration::from_secs(2), reading).await
             && !data.is_empty()
         {
-            reporter.note(&format!("the driver's last lines (all: submit logs {} --stderr):", self.id));
+            reporter.note(&crate::display::hint(&format!(
+                "the driver's last lines (all: submit logs {} --stderr):",
+                self.id
+            )));
             for line in String::from_utf8_lossy(&data).lines() {
                 reporter.note(&format!("  {}", crate::display::one_line(line)));
             }

@@ -54,6 +54,15 @@ impl Settings {
         url(self.master.as_deref())
     }
 
+    pub fn has_master(&self) -> bool {
+        self.master.is_some()
+    }
+
+    pub fn master_origin(&self) -> &str {
+        let said = self.report.iter().find(|said| settings::MASTER.about.is_called(&said.key));
+        said.map_or("the settings", |said| &said.origin)
+    }
+
     /// In cluster mode `spark-submit` returns once the application is submitted, and `spark-sql` does not run.
     pub fn follow_spark_command(&mut self, flags: &Submission, sources: &Sources) -> Result<(), Failure> {
         let wait =

@@ -23,10 +23,13 @@ pub struct Sources {
 impl Sources {
     /// What they say about one setting.
     pub fn find<T>(&self, setting: &Setting<T>) -> Option<&str> {
+        self.find_property(setting).map(|property| property.value.as_str())
+    }
+
+    pub fn find_property<T>(&self, setting: &Setting<T>) -> Option<&Property> {
         let is_it = |property: &&Property| setting.about.is_called(&property.key);
         let layers = [&self.file, &self.environment, &self.defaults];
-        let found = layers.iter().find_map(|layer| layer.iter().rfind(is_it));
-        found.map(|property| property.value.as_str())
+        layers.iter().find_map(|layer| layer.iter().rfind(is_it))
     }
 }
 

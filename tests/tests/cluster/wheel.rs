@@ -82,6 +82,41 @@ fn assert_runs_without_a_cluster(home: &Home) {
     assert_eq!(std::fs::read_dir(&temporary).unwrap().count(), 0);
 }
 
+/// A newcomer needs no other command and no master's URL, and meets only Spark's SQL.
+fn assert_one_command_is_enough(home: &Home) {
+    let firesteel = |line: &[&str]| {
+        let ports = ["PORT", "WEBUI_PORT", "RAFT_PORT"].map(|port| (format!("FIRESTEEL_MASTER_{port}"), "0"));
+        Run::of(home.command("env/bin/firesteel").envs(ports).args(line).output().unwrap())
+    };
+    let assert_says = |line: &[&str], code: i32, stdout: &str, stderr: &str| {
+        let run = firesteel(line);
+        assert!(
+            run.code == code && run.stdout.contains(stdout) && run.stderr.contains(stderr),
+            "{line:?}: {run:?}"
+        );
+    };
+    let divide = ["sql", "-e", "SELECT 7 / 2"];
+    std::fs::write(home.path("project/job.py"), script_of_the_readme()).unwrap();
+
+    assert_says(&divide, 0, "3.5", "in local mode");
+    assert_says(&["run", "job.py"], 0, "| north|        400|", "in local mode");
+    assert_says(&["doctor"], 0, "local mode", "");
+    assert_says(&["list"], 3, "", "`firesteel start`");
+    assert_says(&["status"], 0, "PySpark runs on Firesteel", "");
+
+    assert_says(
+        &["start", "--cores=2", "--memory=4g", "--port=0", "--webui-port=0"],
+        0,
+        "firesteel stop",
+        "",
+    );
+    assert_says(&divide, 0, "3.5", "(from firesteel start)");
+    assert_says(&["sql", "--dialect=firesteel", "-o", "csv", "-e", "SELECT 7 / 2 AS n"], 0, "n\n3\n", "");
+    assert_says(&["list"], 0, "SELECT 7 / 2", "(from firesteel start)");
+    assert_says(&["stop"], 0, "stopped master", "");
+    assert_says(&["list"], 3, "", "no cluster is running");
+}
+
 #[test]
 fn the_wheel_runs_scripts_without_a_cluster_and_on_one() {
     let Some(hatchling) = installed("hatchling") else { return };
@@ -136,7 +171,15 @@ fn the_wheel_runs_scripts_without_a_cluster_and_on_one() {
         printed(submit.args(["--master", master, "--deploy-mode", "cluster", "-o", "csv", "-e", sql]));
     assert!(found.ends_with("n\n7\n") && home.path(".firesteel/warehouse/t").is_dir(), "{found}");
 
+    let divide = |flags: &[&str]| {
+        let mut submit = home.command("env/bin/submit");
+        Run::of(submit.args(["--master", master, "-e", "SELECT 7 / 2"]).args(flags).output().unwrap()).stderr
+    };
+    assert!(divide(&[]).contains("3.5 in Spark") && !divide(&["--dialect=firesteel"]).contains("Spark"));
+
     let stopped = printed(&mut home.command("env/bin/stop-all.sh"));
     assert!(stopped.contains("stopped worker-1") && stopped.contains("stopped master"), "{stopped}");
     assert_eq!(procs::under(home.0.path()), []);
+
+    assert_one_command_is_enough(&home);
 }

@@ -1,0 +1,195 @@
+//! `firesteel`: this program under the one name that a newcomer has to learn. It speaks Spark's SQL, finds the cluster that it has
+//! started, and runs in local mode without one. Pure: its command lines become `submit`'s.
+
+use crate::cli::{self, Cli};
+use clap::CommandFactory;
+use clap::error::ErrorKind;
+use firesteel_common::nearest;
+use std::ffi::{OsStr, OsString};
+use std::path::Path;
+
+pub const NAME: &str = "firesteel";
+
+pub const HELP: &str = "\
+Runs Spark jobs without a JVM
+
+Usage: firesteel COMMAND [OPTIONS]
+
+Commands:
+  run     Run a PySpark script, a jar or a file of Spark's SQL
+  sql     Run Spark's SQL: -e \"SELECT …\", a file, or a shell
+  start   Start a cluster on this machine, with a web UI
+  stop    Stop that cluster
+  list    List the cluster's applications
+  logs    Show what an application wrote
+  doctor  Check this machine and the cluster, or the access to a store
+
+Commands use the cluster that --master or FIRESTEEL_MASTER names, or else the one that `firesteel start` has
+started. Without a cluster, run and sql use local mode. `firesteel COMMAND --help` shows a command's options.
+
+Every other command of submit works here too, such as status, why, kill and ui.
+After `pip install`, `firesteel on` makes `python job.py` use Firesteel beside a full PySpark; `off` undoes that.
+";
+
+pub const FOR_A_CLUSTER: &str = "`firesteel start` starts one; --master or FIRESTEEL_MASTER names another";
+
+const OWN_COMMANDS: [&str; 5] = ["run", "sql", "shell", "start", "stop"];
+
+#[derive(Debug)]
+pub enum Request {
+    Help,
+    /// One of the scripts that start and stop daemons, with its arguments.
+    Script(&'static str, Vec<OsString>),
+    Submit(Box<Cli>),
+}
+
+pub fn is_called(program: &OsStr) -> bool {
+    Path::new(program).file_name().is_some_and(|name| name == NAME)
+}
+
+/// `arguments` begin with the program's name.
+pub fn parse(mut arguments: Vec<OsString>) -> Result<Request, clap::Error> {
+    let word = arguments.get(1).map_or("help".into(), |word| word.to_string_lossy().into_owned());
+    let mut definition = definition(&word);
+    match word.as_str() {
+        "help" | "-h" | "--help" => return Ok(Request::Help),
+        "start" => return Ok(Request::Script("start-all.sh", arguments.split_off(2))),
+        "stop" => return Ok(Request::Script("stop-all.sh", arguments.split_off(2))),
+        "run" | "sql" | "shell" => drop(arguments.remove(1)),
+        _ => {}
+    }
+
+    let mut cli = cli::parse_with(definition.clone(), arguments)?;
+    let submission = &mut cli.submission;
+    submission.is_one_command = true;
+    let has_work = !submission.words.is_empty() || submission.execute.is_some();
+    let mistake = match (word.as_str(), &cli.command) {
+        ("run" | "sql" | "shell", Some(command)) => {
+            Some(format!("{0} is a command: firesteel {0}. A script of that name is ./{0}", command.name()))
+        }
+        ("run", None) if !has_work => Some("no script is given: firesteel run job.py".to_owned()),
+        ("run", None) | (_, Some(_)) => None,
+        ("sql", None) => {
+            submission.shell = !has_work;
+            None
+        }
+        ("shell", None) => {
+            submission.python_shell = true;
+            None
+        }
+        (_, None) => Some(not_a_command(&word)),
+    };
+    match mistake {
+        Some(message) => Err(definition.error(ErrorKind::InvalidSubcommand, message)),
+        None => Ok(Request::Submit(Box::new(cli))),
+    }
+}
+
+/// `submit`'s, with the help that fits the command.
+fn definition(command: &str) -> clap::Command {
+    let definition = Cli::command().name(NAME).bin_name(NAME).override_usage("firesteel COMMAND [OPTIONS]");
+    let (about, usage) = match command {
+        "run" => ("Run a PySpark script, a jar or a file of Spark's SQL", "run [OPTIONS] SCRIPT [ARGS]…"),
+        "sql" => (
+            "Run Spark's SQL; without statements, open a shell",
+            "sql [OPTIONS] [-e \"SELECT …\" | FILE.sql]",
+        ),
+        "shell" => ("Open PySpark's shell", "shell [OPTIONS]"),
+        _ => return definition,
+    };
+
+    let dialect = "The SQL that the script is written in: spark or firesteel [default: spark]";
+    definition
+        .about(about)
+        .override_usage(format!("{NAME} {usage}"))
+        .mut_subcommands(|command| command.hide(true))
+        .mut_arg("dialect", |flag| flag.help(dialect))
+}
+
+fn not_a_command(word: &str) -> String {
+    let commands = cli::commands().into_iter().chain(OWN_COMMANDS.map(str::to_owned));
+    match word {
+        _ if word.starts_with('-') => "the command comes first: firesteel run [OPTIONS] job.py".to_owned(),
+        "on" | "off" => {
+            format!("firesteel {word} switches a Python environment, so it needs the installation by pip")
+        }
+        _ if word.contains(['.', '/']) => format!("{word} is no command; firesteel run {word} runs it"),
+        _ => match nearest(word, commands) {
+            Some(meant) => format!("{word} is no command; did you mean {meant}?"),
+            None => format!("{word} is no command; firesteel --help lists them"),
+        },
+    }
+}
+
+/// `origin` is where the URL was said.
+pub fn on_cluster(url: &str, origin: &str) -> String {
+    format!("cluster: {url} (from {origin})")
+}
+
+/// Hints, the masters' too, recommend commands of `submit`, which would not find the cluster that this command has chosen.
+pub fn in_own_words(hint: &str) -> String {
+    let commands = cli::commands();
+    let mut parts = hint.split("submit ");
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for rest in parts {
+        let word = rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '-').next().unwrap_or_default();
+        let program = match word {
+            _ if text.ends_with(['-', '/']) => "submit ",
+            "sql" | "shell" => "firesteel ",
+            _ if commands.iter().any(|command| command == word) => "firesteel ",
+            _ => "submit ",
+        };
+        text.extend([program, rest]);
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parsed(line: &str) -> Result<Request, String> {
+        parse(line.split_whitespace().map(OsString::from).collect()).map_err(|error| error.to_string())
+    }
+
+    fn cli(line: &str) -> Cli {
+        let Ok(Request::Submit(cli)) = parsed(line) else { panic!("{line}") };
+        *cli
+    }
+
+    #[test]
+    fn its_commands_become_those_of_submit() {
+        assert_eq!(cli("firesteel run --master m job.py run -v").submission.words, ["job.py", "run", "-v"]);
+        assert!(cli("firesteel sql -q").submission.shell);
+        assert!(!cli("firesteel sql report.sql").submission.shell);
+        assert!(cli("firesteel shell").submission.python_shell);
+        assert!(matches!(cli("firesteel --master m list").command, Some(cli::Command::List { .. })));
+        assert!(
+            matches!(parsed("firesteel start -c 2"), Ok(Request::Script("start-all.sh", rest)) if rest == ["-c", "2"])
+        );
+        assert!(matches!(parsed("firesteel"), Ok(Request::Help)));
+    }
+
+    #[test]
+    fn a_mistake_is_answered_with_the_right_line() {
+        for (line, answer) in [
+            ("firesteel job.py", "firesteel run job.py"),
+            ("firesteel startt", "did you mean start?"),
+            ("firesteel --master m run job.py", "the command comes first"),
+            ("firesteel run", "no script is given"),
+            ("firesteel run list", "./list"),
+            ("firesteel on", "pip"),
+        ] {
+            let error = parsed(line).unwrap_err();
+            assert!(error.contains(answer), "{line}: {error}");
+        }
+    }
+
+    #[test]
+    fn hints_recommend_its_own_commands() {
+        assert_eq!(in_own_words("`submit logs a` or submit list"), "`firesteel logs a` or firesteel list");
+        for hint in ["spark-submit list", "submit it again", "bin/submit list"] {
+            assert_eq!(in_own_words(hint), hint);
+        }
+    }
+}
