@@ -1,6 +1,6 @@
 //! What is submitted: an SQL script, or a program with its arguments and files. Read and checked before anything else happens.
 
-use crate::cli::commands;
+use crate::cli::{OwnModule, commands};
 use crate::exit::Failure;
 use crate::file_uris::{on_worker, split_alias};
 use crate::pyspark;
@@ -177,6 +177,9 @@ fn named_by(flags: &crate::cli::Submission) -> Result<Application, Failure> {
     if flags.python_shell {
         return python_shell(flags);
     }
+    if let Some(module) = &flags.own_module {
+        return own_module(module, flags, false);
+    }
     if let Some(application) = crate::inline::of(flags)? {
         return Ok(application);
     }
@@ -240,11 +243,23 @@ fn python_shell(flags: &crate::cli::Submission) -> Result<Application, Failure> 
             "submit SCRIPT.py runs a script; PYSPARK_DRIVER_PYTHON_OPTS has arguments for the shell's Python",
         ));
     }
+    own_module(&OwnModule { name: "shell", arguments: Vec::new() }, flags, true)
+}
+
+fn own_module(
+    module: &OwnModule,
+    flags: &crate::cli::Submission,
+    is_interactive: bool,
+) -> Result<Application, Failure> {
     let (files, script) = pyspark::shipped(flags)?;
-    let script = firesteel_common::PySpark { is_interactive: true, ..script };
-    let program = described(Path::new("shell"), &[], &files, Some(script))?;
+    let script = firesteel_common::PySpark { is_interactive, ..script };
+    let program = described(Path::new(module.name), &module.arguments, &files, Some(script))?;
     let work = Work::Program { program, files, not_here: None };
-    Ok(Application { path: "-mfiresteel.shell".into(), resource: "shell".to_owned(), work })
+    Ok(Application {
+        path: format!("-mfiresteel.{}", module.name).into(),
+        resource: module.name.to_owned(),
+        work,
+    })
 }
 
 fn is_archive(path: &Path) -> bool {

@@ -14,6 +14,8 @@ use tonic::Code;
 pub enum Exit {
     Success,
     ApplicationFailed,
+    /// `compare` has found a difference.
+    Different,
     Usage,
     /// The master cannot be reached, or does not let us in.
     Unreachable,
@@ -31,7 +33,7 @@ impl Exit {
     pub fn code(self) -> u8 {
         match self {
             Self::Success => 0,
-            Self::ApplicationFailed => 1,
+            Self::ApplicationFailed | Self::Different => 1,
             Self::Usage => 2,
             Self::Unreachable => 3,
             Self::Unschedulable => 4,

@@ -5,6 +5,7 @@ mod application;
 mod ask;
 mod cli;
 mod commands;
+mod compare;
 mod display;
 mod exit;
 mod file_uris;
@@ -55,8 +56,9 @@ pub fn main() -> ExitCode {
         true => one_command::parse(arguments),
         false => cli::parse(arguments).map(|cli| Request::Submit(Box::new(cli))),
     };
-    let cli = match request {
-        Ok(Request::Submit(cli)) => spark_command.into_iter().fold(*cli, cli::as_spark_command),
+    let (cli, comparison) = match request {
+        Ok(Request::Submit(cli)) => (spark_command.into_iter().fold(*cli, cli::as_spark_command), None),
+        Ok(Request::Compare(cli, flags)) => (*cli, Some(flags)),
         Ok(Request::Script(name, arguments)) => return failed(&own_cluster::run_script(name, &arguments)),
         Ok(Request::Help) => {
             return output::print(one_command::HELP)
@@ -73,7 +75,11 @@ pub fn main() -> ExitCode {
         ColorWhen::Always => anstream::ColorChoice::Always.write_global(),
         ColorWhen::Never => anstream::ColorChoice::Never.write_global(),
     }
-    match execute(cli, started) {
+    let outcome = match comparison {
+        Some(flags) => compare::run(&flags, cli.common, cli.submission, started),
+        None => execute(cli, started),
+    };
+    match outcome {
         Ok(exit) => code(exit),
         Err(failure) => failed(&failure),
     }

@@ -1,9 +1,10 @@
 //! `firesteel`: this program under the one name that a newcomer has to learn. It speaks Spark's SQL, finds the cluster that it has
 //! started, and runs in local mode without one. Pure: its command lines become `submit`'s.
 
-use crate::cli::{self, Cli};
-use clap::CommandFactory;
+use crate::cli::{self, Cli, Common, Submission};
+use crate::compare::{self, CompareFlags};
 use clap::error::ErrorKind;
+use clap::{Args, CommandFactory, FromArgMatches};
 use firesteel_common::nearest;
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
@@ -16,13 +17,14 @@ Runs Spark jobs without a JVM
 Usage: firesteel COMMAND [OPTIONS]
 
 Commands:
-  run     Run a PySpark script, a jar or a file of Spark's SQL
-  sql     Run Spark's SQL: -e \"SELECT …\", a file, or a shell
-  start   Start a cluster on this machine, with a web UI
-  stop    Stop that cluster
-  list    List the cluster's applications
-  logs    Show what an application wrote
-  doctor  Check this machine and the cluster, or the access to a store
+  run      Run a PySpark script, a jar or a file of Spark's SQL
+  sql      Run Spark's SQL: -e \"SELECT …\", a file, or a shell
+  compare  Compare two tables, such as Spark's output and Firesteel's
+  start    Start a cluster on this machine, with a web UI
+  stop     Stop that cluster
+  list     List the cluster's applications
+  logs     Show what an application wrote
+  doctor   Check this machine and the cluster, or the access to a store
 
 Commands use the cluster that --master or FIRESTEEL_MASTER names, or else the one that `firesteel start` has
 started. Without a cluster, run and sql use local mode. `firesteel COMMAND --help` shows a command's options.
@@ -33,7 +35,7 @@ After `pip install`, `firesteel on` makes `python job.py` use Firesteel beside a
 
 pub const FOR_A_CLUSTER: &str = "`firesteel start` starts one; --master or FIRESTEEL_MASTER names another";
 
-const OWN_COMMANDS: [&str; 5] = ["run", "sql", "shell", "start", "stop"];
+const OWN_COMMANDS: [&str; 6] = ["run", "sql", "shell", "compare", "start", "stop"];
 
 #[derive(Debug)]
 pub enum Request {
@@ -41,6 +43,7 @@ pub enum Request {
     /// One of the scripts that start and stop daemons, with its arguments.
     Script(&'static str, Vec<OsString>),
     Submit(Box<Cli>),
+    Compare(Box<Cli>, Box<CompareFlags>),
 }
 
 pub fn is_called(program: &OsStr) -> bool {
@@ -55,6 +58,7 @@ pub fn parse(mut arguments: Vec<OsString>) -> Result<Request, clap::Error> {
         "help" | "-h" | "--help" => return Ok(Request::Help),
         "start" => return Ok(Request::Script("start-all.sh", arguments.split_off(2))),
         "stop" => return Ok(Request::Script("stop-all.sh", arguments.split_off(2))),
+        "compare" => return parse_comparison(&arguments[1..]),
         "run" | "sql" | "shell" => drop(arguments.remove(1)),
         _ => {}
     }
@@ -83,6 +87,38 @@ pub fn parse(mut arguments: Vec<OsString>) -> Result<Request, clap::Error> {
         Some(message) => Err(definition.error(ErrorKind::InvalidSubcommand, message)),
         None => Ok(Request::Submit(Box::new(cli))),
     }
+}
+
+/// `arguments` begin with the command's name.
+fn parse_comparison(arguments: &[OsString]) -> Result<Request, clap::Error> {
+    let of_submission = Submission::augment_args(clap::Command::new(NAME));
+    let is_shared = |flag: &&clap::Arg| compare::SUBMISSION_FLAGS.contains(&flag.get_id().as_str());
+    let shared =
+        of_submission.get_arguments().filter(is_shared).map(|flag| flag.clone().help_heading("Running it"));
+
+    let definition = CompareFlags::augment_args(clap::Command::new(NAME)).args(shared);
+    let definition = Common::augment_args(definition.next_help_heading("Running it"))
+        .bin_name("firesteel compare")
+        .about(compare::ABOUT)
+        .after_help(compare::EXIT_CODES)
+        .max_term_width(110)
+        .mut_arg("output", |flag| flag.help("table, or json").hide_possible_values(true).help_heading(None));
+    let matches = definition.try_get_matches_from(arguments)?;
+
+    // The other parser makes the submission, so that the shared flags mean the same in both.
+    let mut line = vec![OsString::from(NAME)];
+    for flag in of_submission.get_arguments().filter(is_shared) {
+        let values = matches.get_raw(flag.get_id().as_str()).into_iter().flatten();
+        line.extend(values.map(|value| {
+            [OsStr::new("--"), flag.get_long().unwrap_or_default().as_ref(), "=".as_ref(), value]
+                .into_iter()
+                .collect()
+        }));
+    }
+    let mut cli = cli::parse(line)?;
+    cli.common = Common::from_arg_matches(&matches)?;
+    cli.submission.is_one_command = true;
+    Ok(Request::Compare(Box::new(cli), Box::new(CompareFlags::from_arg_matches(&matches)?)))
 }
 
 /// `submit`'s, with the help that fits the command.
@@ -171,6 +207,16 @@ mod tests {
     }
 
     #[test]
+    fn a_comparison_takes_flags_of_a_submission_and_tables_named_like_commands() {
+        let line = "firesteel compare usage list --key a,b -c x=1 -c y=2 --master m --num-executors 3";
+        let Ok(Request::Compare(cli, flags)) = parsed(line) else { panic!("{:?}", parsed(line)) };
+
+        assert_eq!([flags.a, flags.b, flags.key.join("+")], ["usage", "list", "a+b"]);
+        assert_eq!(cli.submission.conf, ["x=1", "y=2"]);
+        assert_eq!((cli.common.master.as_deref(), cli.submission.num_executors), (Some("m"), Some(3)));
+    }
+
+    #[test]
     fn a_mistake_is_answered_with_the_right_line() {
         for (line, answer) in [
             ("firesteel job.py", "firesteel run job.py"),
@@ -179,6 +225,8 @@ mod tests {
             ("firesteel run", "no script is given"),
             ("firesteel run list", "./list"),
             ("firesteel on", "pip"),
+            ("firesteel compare a b --detach", "unexpected argument"),
+            ("firesteel compare a b --rtol=-1", "0 or more"),
         ] {
             let error = parsed(line).unwrap_err();
             assert!(error.contains(answer), "{line}: {error}");

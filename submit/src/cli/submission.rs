@@ -30,6 +30,13 @@ pub enum ResultFormat {
     Json,
 }
 
+/// A module of our Python package that takes the place of a script.
+#[derive(Debug, Clone)]
+pub struct OwnModule {
+    pub name: &'static str,
+    pub arguments: Vec<OsString>,
+}
+
 /// What only a submission takes.
 #[derive(Debug, Args)]
 pub struct Submission {
@@ -46,6 +53,9 @@ pub struct Submission {
     /// `submit shell`
     #[arg(skip)]
     pub python_shell: bool,
+    /// `firesteel compare`
+    #[arg(skip)]
+    pub own_module: Option<OwnModule>,
     /// The name that the program was started under, if it is one of Spark's.
     #[arg(skip)]
     pub spark_command: Option<SparkCommand>,

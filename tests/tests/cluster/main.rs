@@ -10,6 +10,7 @@ mod ci;
 mod clouds;
 mod cluster_warehouse;
 mod commits;
+mod compare;
 mod console;
 mod database_faults;
 mod database_servers;

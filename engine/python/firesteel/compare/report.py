@@ -1,0 +1,165 @@
+"""A comparison as text for a terminal, as a page and as JSON. Pure. Text and page show the same sections."""
+
+from __future__ import annotations
+
+import dataclasses
+import html
+import json
+import os
+import unicodedata
+from dataclasses import dataclass, field
+
+from firesteel.compare.results import ChangedColumn, Comparison, RowDifferences, TableSummary, UnmatchedRows
+
+JSON_VERSION = 1
+MAX_CELL_CHARACTERS = 40
+# A terminal shows a wider table with one line for each column.
+MAX_TABLE_WIDTH = 120
+# Of a guessed key, which may be most of a row.
+MAX_KEY_COLUMNS_SHOWN = 4
+
+STYLE = """
+:root { color-scheme: light dark; --line: #8884; }
+body { font: 15px/1.5 system-ui, sans-serif; max-width: 64rem; margin: 2rem auto; padding: 0 1rem; }
+h1 { font-size: 1.5rem; border-left: .4rem solid #c62828; padding-left: .7rem; }
+h1.same { border-color: #2e7d32; }
+h2 { font-size: 1.05rem; margin: 1.8rem 0 .4rem; }
+p { margin: .3rem 0; }
+.scrolls { overflow-x: auto; }
+table { border-collapse: collapse; margin: .5rem 0; }
+th, td { text-align: left; padding: .25rem 1.5rem .25rem 0; border-bottom: 1px solid var(--line); white-space: pre; }
+td { font-family: ui-monospace, monospace; font-size: .9rem; }
+"""
+
+
+@dataclass
+class Section:
+    title: str
+    sentences: list[str] = field(default_factory=list)
+    # The first row is the header.
+    table: list[list[str]] = field(default_factory=list)
+
+
+def _rows(count: int) -> str:
+    return f"{count:,} row" + ("" if count == 1 else "s")
+
+
+def _printable(text: str) -> str:
+    """Control characters would command the terminal, and invisible ones would hide a difference."""
+    return "".join(char if char.isprintable() else ascii(char)[1:-1] for char in text)
+
+
+def _cell(value: str | None, start: int = 0) -> str:
+    if value is None:
+        return "NULL"
+    if value in ("", "NULL") or value != value.strip():
+        value = f'"{value}"'
+    end = start + MAX_CELL_CHARACTERS
+    return ("…" if start else "") + _printable(value[start:end]) + ("…" if len(value) > end else "")
+
+
+def _changed_cells(a: str | None, b: str | None) -> list[str]:
+    """Long values are cut around their first difference."""
+    shared = len(os.path.commonprefix([a or "", b or ""]))
+    start = shared - MAX_CELL_CHARACTERS // 4 if shared > MAX_CELL_CHARACTERS - 5 else 0
+    if a and b and unicodedata.normalize("NFKC", a) == unicodedata.normalize("NFKC", b):
+        return [_cell(ascii(value[start:])[1:-1]) for value in (a, b)]
+    return [_cell(a, start), _cell(b, start)]
+
+
+def _read_as(table: TableSummary) -> str:
+    shown = {name: value for name, value in table.options.items() if name.lower() in ("sep", "delimiter", "header")}
+    return " ".join([table.format, *[f"{name}={value}" for name, value in shown.items()]])
+
+
+def _column_section(column: ChangedColumn, key: list[str]) -> Section:
+    shown = key[:MAX_KEY_COLUMNS_SHOWN]
+    rows = [[*[_cell(value.key[name]) for name in shown], *_changed_cells(value.a, value.b)] for value in column.examples]
+    table = [[*shown, "in A", "in B"], *rows] if rows else []
+    return Section(f"{column.name} differs in {_rows(column.rows)}", table=table)
+
+
+def _unmatched_section(unmatched: UnmatchedRows, side: str) -> Section:
+    table = [list(unmatched.examples[0]), *[[_cell(value) for value in row.values()] for row in unmatched.examples]]
+    section = Section(f"{_rows(unmatched.rows)} only in {side}", table=table)
+    if unmatched.duplicates:
+        section.sentences.append(f"Further copies of a row that both tables have: {unmatched.duplicates:,}.")
+    return section
+
+
+def _summary(comparison: Comparison) -> list[str]:
+    rows: RowDifferences = comparison.rows
+    counts = [(rows.changed, "changed"), (rows.only_in_a.rows, "only in A"), (rows.only_in_b.rows, "only in B")]
+    parts = [f"{rows.equal:,} equal", *[f"{count:,} {what}" for count, what in counts if count]]
+    sentences = [f"Rows: {', '.join(parts)}."]
+
+    if rows.within_tolerance:
+        limits = f"--rtol {comparison.tolerance.rtol:g} --atol {comparison.tolerance.atol:g}"
+        sentences.append(f"In {_rows(rows.within_tolerance)}, floats are equal only within the tolerance ({limits}).")
+    if rows.changed and rows.key_is_guessed:
+        sentences.append(f"Changed rows were paired by {', '.join(rows.key)}. Pass --key to choose other columns.")
+    if not rows.key and rows.only_in_a.rows and rows.only_in_b.rows:
+        sentences.append("Pass --key COLUMN to pair the rows and see which columns differ.")
+    return sentences
+
+
+def _sections(comparison: Comparison) -> list[Section]:
+    sides = [("A", comparison.a), ("B", comparison.b)]
+    tables = [[side, table.name, _read_as(table), f"{table.rows:,}"] for side, table in sides]
+    title = "The tables are the same" if comparison.verdict == "same" else "The tables differ"
+    sections = [Section(title, _summary(comparison), [["", "table", "read as", "rows"], *tables])]
+
+    if comparison.schema:
+        sections.append(Section("The schemas differ", comparison.schema))
+    sections += [_column_section(column, comparison.rows.key) for column in comparison.rows.columns]
+    for side, unmatched in [("A", comparison.rows.only_in_a), ("B", comparison.rows.only_in_b)]:
+        sections += [_unmatched_section(unmatched, side)] if unmatched.examples else []
+    if comparison.not_compared:
+        sections.append(Section("Not compared", [f"{c.name}: {c.reason}." for c in comparison.not_compared]))
+    return sections
+
+
+def _aligned(table: list[list[str]]) -> list[str]:
+    widths = [max(map(len, column)) for column in zip(*table, strict=True)]
+    return ["  ".join(map(str.ljust, row, widths)).rstrip() for row in table]
+
+
+def as_text(comparison: Comparison) -> str:
+    paragraphs = []
+    for section in _sections(comparison):
+        table = [[_printable(cell) for cell in row] for row in section.table]
+        lines = _aligned(table)
+        if len(table) and len(table[0]) > len(table) + 1 and max(map(len, lines)) > MAX_TABLE_WIDTH:
+            lines = _aligned([list(column) for column in zip(*table, strict=True)])
+
+        body = [f"  {line}" for line in [*map(_printable, section.sentences), *lines]]
+        paragraphs.append("\n".join([_printable(section.title), *body]))
+    return "\n\n".join(paragraphs) + "\n"
+
+
+def as_page(comparison: Comparison) -> str:
+    def element(tag: str, text: str) -> str:
+        return f"<{tag}>{html.escape(_printable(text))}</{tag}>"
+
+    parts = []
+    for number, section in enumerate(_sections(comparison)):
+        first_title = f'<h1 class="{comparison.verdict}">{section.title}</h1>'
+        parts.append(element("h2", section.title) if number else first_title)
+        parts += [element("p", sentence) for sentence in section.sentences]
+
+        rows = ["".join(element("td" if index else "th", cell) for cell in row) for index, row in enumerate(section.table)]
+        if rows:
+            parts.append(f'<div class="scrolls"><table>{"".join(f"<tr>{row}</tr>" for row in rows)}</table></div>')
+
+    head = [
+        '<meta charset="utf-8"><meta name="viewport" content="width=device-width">',
+        """<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">""",
+        element("title", f"{comparison.verdict}: {comparison.a.name} and {comparison.b.name}"),
+        f"<style>{STYLE}</style>",
+    ]
+    return "\n".join(['<!doctype html><html lang="en">', *head, "<main>", *parts, "</main></html>\n"])
+
+
+def as_json(comparison: Comparison) -> str:
+    entry = {"verdict": comparison.verdict, **dataclasses.asdict(comparison)}
+    return json.dumps({"version": JSON_VERSION, "verdict": comparison.verdict, "comparisons": [entry]}, indent=2) + "\n"

@@ -1,0 +1,87 @@
+"""What a comparison takes and what it finds. The fields of `Comparison` are those of its JSON."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+
+class CompareError(Exception):
+    """The tables cannot be compared. The message names the cause, and the hint a way out."""
+
+    def __init__(self, message: str, hint: str = "") -> None:
+        super().__init__(message)
+        self.hint = hint
+
+
+@dataclass(frozen=True)
+class Tolerance:
+    """Two floats are equal if `|a - b| <= atol + rtol * max(|a|, |b|)`."""
+
+    rtol: float = 1e-9
+    atol: float = 1e-12
+
+
+@dataclass
+class TableSummary:
+    name: str
+    format: str
+    options: dict[str, str]
+    rows: int = 0
+
+
+@dataclass
+class ChangedValue:
+    key: dict[str, str | None]
+    a: str | None
+    b: str | None
+
+
+@dataclass
+class ChangedColumn:
+    name: str
+    rows: int
+    examples: list[ChangedValue]
+
+
+@dataclass
+class UnmatchedRows:
+    """The rows of one table that have no partner in the other."""
+
+    rows: int = 0
+    # How many of them are further copies of a row that both tables have.
+    duplicates: int = 0
+    examples: list[dict[str, str | None]] = field(default_factory=list)
+
+
+@dataclass
+class RowDifferences:
+    equal: int = 0
+    # How many of the equal rows have a float that is equal only within the tolerance.
+    within_tolerance: int = 0
+    key: list[str] = field(default_factory=list)
+    key_is_guessed: bool = False
+    changed: int = 0
+    columns: list[ChangedColumn] = field(default_factory=list)
+    only_in_a: UnmatchedRows = field(default_factory=UnmatchedRows)
+    only_in_b: UnmatchedRows = field(default_factory=UnmatchedRows)
+
+
+@dataclass
+class SkippedColumn:
+    name: str
+    reason: str
+
+
+@dataclass
+class Comparison:
+    a: TableSummary
+    b: TableSummary
+    tolerance: Tolerance
+    schema: list[str]
+    not_compared: list[SkippedColumn]
+    rows: RowDifferences
+
+    @property
+    def verdict(self) -> str:
+        unequal = self.rows.changed + self.rows.only_in_a.rows + self.rows.only_in_b.rows
+        return "different" if self.schema or unequal else "same"
