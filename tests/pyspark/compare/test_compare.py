@@ -175,7 +175,7 @@ def test_text_files(compare_files, a, b, verdict):
 @pytest.mark.parametrize(
     ("a", "options", "words"),
     [
-        ({"0.csv": "1,a\n2,b,hidden\n"}, {}, "MALFORMED"),
+        ({"0.csv": "1,a\n2,b,hidden\n"}, {}, "does not fit its columns"),
         ({"0.csv": "1,a\n", "more/1.csv": "2,b\n"}, {}, "no partition"),
         ({"000000_0": "1,a\n"}, {}, "does not tell its format"),
         ({}, {}, "neither a path nor a table"),
@@ -196,4 +196,6 @@ def test_the_reports_keep_text_as_text_and_show_the_difference(spark, compare):
     assert report.as_text(found).endswith("  1   …xxxxxxx<b>\\x1b[2J  …xxxxxxx<b>\\xa0\n")
     assert "&lt;i&gt; differs in 1 row" in report.as_page(found)
     assert "<b>" not in report.as_page(found)
-    assert json.loads(report.as_json(found))["comparisons"][0]["rows"]["columns"][0]["examples"][0]["a"] == rows[0][0][1]
+    assert (
+        json.loads(report.as_json(found))["comparisons"][0]["rows"]["columns"][0]["examples"][0]["a"] == rows[0][0][1]
+    )

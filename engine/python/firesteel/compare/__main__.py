@@ -28,10 +28,14 @@ def answer(request: dict[str, Any]) -> dict[str, Any]:
     except CompareError as error:
         return {"Failed": {"message": str(error), "hint": error.hint}}
     except PySparkException as error:
-        is_about_text = any(word in str(error) for word in ("MALFORMED", "CSV", "JSON"))
+        is_about_text = any(word in str(error).lower() for word in ("csv", "json"))
         return {"Failed": {"message": str(error).strip(), "hint": READER_HINT if is_about_text else ""}}
 
-    reports = {"text": report.as_text(comparison), "page": report.as_page(comparison), "json": report.as_json(comparison)}
+    reports = {
+        "text": report.as_text(comparison),
+        "page": report.as_page(comparison),
+        "json": report.as_json(comparison),
+    }
     return {"Compared": {"is_same": comparison.verdict == "same", **reports}}
 
 

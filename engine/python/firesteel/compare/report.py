@@ -9,7 +9,7 @@ import os
 import unicodedata
 from dataclasses import dataclass, field
 
-from firesteel.compare.results import ChangedColumn, Comparison, RowDifferences, TableSummary, UnmatchedRows
+from firesteel.compare.results import ChangedColumn, Comparison, TableSummary, UnmatchedRows
 
 JSON_VERSION = 1
 MAX_CELL_CHARACTERS = 40
@@ -52,10 +52,10 @@ def _printable(text: str) -> str:
 def _cell(value: str | None, start: int = 0) -> str:
     if value is None:
         return "NULL"
-    if value in ("", "NULL") or value != value.strip():
-        value = f'"{value}"'
+
     end = start + MAX_CELL_CHARACTERS
-    return ("…" if start else "") + _printable(value[start:end]) + ("…" if len(value) > end else "")
+    shown = ("…" if start else "") + _printable(value[start:end]) + ("…" if len(value) > end else "")
+    return f'"{shown}"' if shown in ("", "NULL") or shown != shown.strip() else shown
 
 
 def _changed_cells(a: str | None, b: str | None) -> list[str]:
@@ -74,7 +74,9 @@ def _read_as(table: TableSummary) -> str:
 
 def _column_section(column: ChangedColumn, key: list[str]) -> Section:
     shown = key[:MAX_KEY_COLUMNS_SHOWN]
-    rows = [[*[_cell(value.key[name]) for name in shown], *_changed_cells(value.a, value.b)] for value in column.examples]
+    rows = [
+        [*[_cell(value.key[name]) for name in shown], *_changed_cells(value.a, value.b)] for value in column.examples
+    ]
     table = [[*shown, "in A", "in B"], *rows] if rows else []
     return Section(f"{column.name} differs in {_rows(column.rows)}", table=table)
 
@@ -88,7 +90,7 @@ def _unmatched_section(unmatched: UnmatchedRows, side: str) -> Section:
 
 
 def _summary(comparison: Comparison) -> list[str]:
-    rows: RowDifferences = comparison.rows
+    rows = comparison.rows
     counts = [(rows.changed, "changed"), (rows.only_in_a.rows, "only in A"), (rows.only_in_b.rows, "only in B")]
     parts = [f"{rows.equal:,} equal", *[f"{count:,} {what}" for count, what in counts if count]]
     sentences = [f"Rows: {', '.join(parts)}."]
@@ -129,10 +131,10 @@ def as_text(comparison: Comparison) -> str:
     for section in _sections(comparison):
         table = [[_printable(cell) for cell in row] for row in section.table]
         lines = _aligned(table)
-        if len(table) and len(table[0]) > len(table) + 1 and max(map(len, lines)) > MAX_TABLE_WIDTH:
+        if table and len(table[0]) > len(table) + 1 and max(map(len, lines)) > MAX_TABLE_WIDTH:
             lines = _aligned([list(column) for column in zip(*table, strict=True)])
 
-        body = [f"  {line}" for line in [*map(_printable, section.sentences), *lines]]
+        body = [f"  {line}" for line in [*lines, *map(_printable, section.sentences)]]
         paragraphs.append("\n".join([_printable(section.title), *body]))
     return "\n\n".join(paragraphs) + "\n"
 
@@ -145,11 +147,13 @@ def as_page(comparison: Comparison) -> str:
     for number, section in enumerate(_sections(comparison)):
         first_title = f'<h1 class="{comparison.verdict}">{section.title}</h1>'
         parts.append(element("h2", section.title) if number else first_title)
-        parts += [element("p", sentence) for sentence in section.sentences]
 
-        rows = ["".join(element("td" if index else "th", cell) for cell in row) for index, row in enumerate(section.table)]
+        rows = [
+            "".join(element("td" if index else "th", cell) for cell in row) for index, row in enumerate(section.table)
+        ]
         if rows:
             parts.append(f'<div class="scrolls"><table>{"".join(f"<tr>{row}</tr>" for row in rows)}</table></div>')
+        parts += [element("p", sentence) for sentence in section.sentences]
 
     head = [
         '<meta charset="utf-8"><meta name="viewport" content="width=device-width">',

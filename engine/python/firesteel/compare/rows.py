@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from pyspark.sql import Column, DataFrame, Window
 from pyspark.sql import functions as F
-from pyspark.sql.types import DataType
+from pyspark.sql.types import ArrayType, DataType, StructType
 
 from firesteel.compare.results import ChangedColumn, ChangedValue, RowDifferences, Tolerance, UnmatchedRows
 from firesteel.compare.values import all_of, as_text, grid_cell, has_floats, is_close
@@ -144,7 +144,7 @@ class RowComparison:
         if not exact:
             return []
 
-        hashes = F.posexplode(F.array(*[F.xxhash64(column.alias) for column in exact])).alias("index", "hash")
+        hashes = F.posexplode(F.array(*[F.xxhash64(_hashable(column)) for column in exact])).alias("index", "hash")
         values = leftover.frame.select("in_a", hashes).groupBy("index", "hash")
         in_both = values.agg(F.least(F.count_if("in_a"), F.count_if(~F.col("in_a"))).alias("shared"))
         shared = dict(in_both.groupBy("index").agg(F.sum("shared")).collect())
@@ -154,7 +154,7 @@ class RowComparison:
         if not candidates:
             return []
 
-        estimates = [F.approx_count_distinct(F.xxhash64(*[c.alias for c in key]), 0.01) for key in candidates]
+        estimates = [F.approx_count_distinct(F.xxhash64(*map(_hashable, key)), 0.01) for key in candidates]
         distinct = a.agg(*estimates).collect()[0]
         keys = (key for key, count in zip(candidates, distinct, strict=True) if count >= KEY_DISTINCT_SHARE * rows_in_a)
         return next(keys, [])
@@ -190,6 +190,12 @@ class RowComparison:
         first = rows.orderBy(*self._aliases).limit(EXAMPLES).select(*texts).collect()
         examples = [dict(zip(names, row, strict=True)) for row in first]
         return UnmatchedRows(count, rows.filter("is_duplicate").count(), examples)
+
+
+def _hashable(column: ComparedColumn) -> Column:
+    """Spark's hashes skip NULLs and the borders of arrays."""
+    value = F.col(column.alias)
+    return value.cast("string") if isinstance(column.data_type, (ArrayType, StructType)) else value
 
 
 def _rows_of(pairs: DataFrame) -> DataFrame:

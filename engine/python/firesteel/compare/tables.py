@@ -24,7 +24,10 @@ LAKE_DIRECTORIES = {
 }
 EXTENSIONS = {
     **{name: name for name in ("parquet", "orc", "avro", "csv", "json")},
-    **{"tsv": "csv", "jsonl": "json", "ndjson": "json", "txt": "text"},
+    "tsv": "csv",
+    "jsonl": "json",
+    "ndjson": "json",
+    "txt": "text",
 }
 SEPARATORS = ",;\t|"
 # A lenient reader drops what it cannot parse, and with it the differences there.
@@ -92,15 +95,20 @@ def _data_files(files: Any, status: Any, partition_columns: list[str]) -> Iterat
             yield status.getPath(), partition_columns
         return
 
-    for entry in files.listStatus(status.getPath()):
-        name = entry.getPath().getName()
-        if entry.isDirectory() and "=" in name and not name.startswith("."):
-            yield from _data_files(files, entry, [*partition_columns, unquote(name.partition("=")[0])])
-        elif entry.isDirectory() and not name.startswith(("_", ".")):
-            # Spark's readers skip it without a word, so its rows would not be compared.
+    entries = {entry.getPath().getName(): entry for entry in files.listStatus(status.getPath())}
+    visible = {name: entry for name, entry in entries.items() if not _is_hidden(name)}
+    for name, entry in visible.items():
+        # Spark's readers skip it without a word, so its rows would not be compared.
+        if entry.isDirectory() and "=" not in name:
             raise CompareError(f"{entry.getPath()} is a directory, but no partition", "compare each table by itself")
-        elif not name.startswith(("_", ".")):
-            yield from _data_files(files, entry, partition_columns)
+
+    for name, entry in visible.items():
+        column = [unquote(name.partition("=")[0])] if entry.isDirectory() else []
+        yield from _data_files(files, entry, partition_columns + column)
+
+
+def _is_hidden(name: str) -> bool:
+    return name.startswith(".") or (name.startswith("_") and "=" not in name)
 
 
 def csv_options(first_lines: list[str]) -> dict[str, str]:
