@@ -109,7 +109,8 @@ async fn past_a_restart<F: Future<Output = Result<Value>>>(call: impl Fn() -> F)
     let begun = Instant::now();
     loop {
         match call().await {
-            Err(MetastoreError::Failed(_)) if begun.elapsed() < RESTART_WAIT => {
+            // A server that takes no connection counts as a refusal.
+            Err(MetastoreError::Failed(_) | MetastoreError::Refused(_)) if begun.elapsed() < RESTART_WAIT => {
                 tokio::time::sleep(RESTART_POLL).await
             }
             answer => return answer,
