@@ -10,7 +10,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 fn differences_are_found_on_executors() {
     let Some(cluster) = pyspark::with_workers(Cluster::start(0, 1), 2) else { return };
     let mut command = pyspark::submit(&cluster, &SPREAD, &pytest::runner());
-    pytest::assert_passes(&mut command, "compare/test_compare.py", Share::of(0, 8));
+    pytest::assert_passes(&mut command, "compare/test_compare.py", Share::of(0, 12));
 }
 
 #[test]

@@ -51,7 +51,7 @@ fn people_s_scripts(flags: &[&str], share: Share) {
 
 #[test]
 fn scripts_print_what_spark_prints_in_client_mode() {
-    people_s_scripts(&[], Share::of(0, 4));
+    people_s_scripts(&[], Share::of(0, 8));
 }
 
 #[test]
