@@ -86,6 +86,9 @@ enum Command {
     /// Reads settings as JSON, and prints as JSON what they may do at this address (started by submit).
     #[command(hide = true)]
     CheckStore { url: String },
+    /// Reads as JSON what jobs use, and prints as JSON what would be refused (started by firesteel check).
+    #[command(hide = true)]
+    CheckSource,
     /// Lists the settings of `submit --conf` and what they mean.
     Settings,
     /// Writes TPC-H or TPC-DS tables as Parquet files.
@@ -214,6 +217,11 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
                 std::io::stdout(),
                 &runtime(2)?.block_on(store::doctor::examine(&url, options)),
             )?;
+            Ok(0)
+        }
+        Command::CheckSource => {
+            let request = serde_json::from_reader(std::io::stdin().lock())?;
+            serde_json::to_writer(std::io::stdout().lock(), &spark::check::answer(&request))?;
             Ok(0)
         }
         Command::Settings => {

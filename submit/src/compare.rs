@@ -1,13 +1,12 @@
-//! `firesteel compare`: its flags, and the exchange with `firesteel.compare` of our Python package, which
-//! runs as an application in client mode.
+//! `firesteel compare`, which `firesteel.compare` of our Python package carries out.
 
-use crate::cli::{Common, DeployModeArg, OwnModule, ResultFormat, Submission};
+use crate::cli::{Common, OwnModule, Submission};
 use crate::exit::{Exit, Failure};
-use crate::output;
+use crate::own_command;
 use clap::Args;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use std::io::Write;
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -71,57 +70,27 @@ fn parse_option(text: &str) -> Result<(String, String), &'static str> {
     Ok((name.to_owned(), value.to_owned()))
 }
 
-#[derive(Deserialize)]
-enum Answer {
-    Compared { is_same: bool, text: String, page: String, json: String },
-    Failed { message: String, hint: String },
-}
-
 pub fn run(
     flags: &CompareFlags,
     common: Common,
-    mut submission: Submission,
+    submission: Submission,
     started: Instant,
 ) -> Result<Exit, Failure> {
-    let format = submission.output.take();
-    if format == Some(ResultFormat::Csv) {
-        return Err(Failure::usage("a comparison is a table or json"));
-    }
     let page_directory = flags.page.as_deref().and_then(Path::parent);
     if let Some(missing) = page_directory.filter(|path| !path.as_os_str().is_empty() && !path.is_dir()) {
         return Err(Failure::usage(format!("--page: the directory {} does not exist", missing.display())));
     }
 
-    let no_exchange =
-        |error: std::io::Error| Failure::usage(format!("cannot use a temporary directory: {error}"));
-    let private = std::fs::Permissions::from_mode(0o700);
-    let exchange = tempfile::Builder::new().permissions(private).tempdir().map_err(no_exchange)?;
-    let request = serde_json::to_vec(flags).map_err(Failure::usage)?;
-    std::fs::write(exchange.path().join("request.json"), request).map_err(no_exchange)?;
-
-    submission.deploy_mode = Some(DeployModeArg::Client);
     // The tables are named among the arguments too, where the choice of the clouds' logins looks for them.
     let addresses = [&flags.a, &flags.b].map(|name| firesteel_common::redacted(name).into_owned().into());
-    let arguments = [exchange.path().into()].into_iter().chain(addresses).collect();
-    submission.own_module = Some(OwnModule { name: "compare", arguments });
-    // Exit code 1 says that the tables differ, so no failure may have it.
-    crate::submit(common, submission, started).map_err(|failure| match failure.exit.code() {
-        1 => Failure { exit: Exit::Usage, ..failure },
-        _ => failure,
-    })?;
+    let module = OwnModule { name: "compare", arguments: addresses.into() };
+    let report = own_command::run(module, flags, common, submission, started)?;
 
-    let answer = std::fs::read(exchange.path().join("answer.json")).map_err(no_exchange)?;
-    match serde_json::from_slice(&answer).map_err(Failure::usage)? {
-        Answer::Failed { message, hint } => Err(Failure::usage(message).hint(hint)),
-        Answer::Compared { is_same, text, page, json } => {
-            output::print(if format == Some(ResultFormat::Json) { &json } else { &text })?;
-            if let Some(path) = &flags.page {
-                write_private(path, &page)
-                    .map_err(|error| Failure::usage(format!("cannot write {}: {error}", path.display())))?;
-            }
-            Ok(if is_same { Exit::Success } else { Exit::Different })
-        }
+    if let Some(path) = &flags.page {
+        write_private(path, &report.page)
+            .map_err(|error| Failure::usage(format!("cannot write {}: {error}", path.display())))?;
     }
+    Ok(report.exit())
 }
 
 /// The page shows rows of the tables.

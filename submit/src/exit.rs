@@ -14,8 +14,8 @@ use tonic::Code;
 pub enum Exit {
     Success,
     ApplicationFailed,
-    /// `compare` has found a difference.
-    Different,
+    /// `compare` has found a difference, or `check` a refusal.
+    Found,
     Usage,
     /// The master cannot be reached, or does not let us in.
     Unreachable,
@@ -33,7 +33,7 @@ impl Exit {
     pub fn code(self) -> u8 {
         match self {
             Self::Success => 0,
-            Self::ApplicationFailed | Self::Different => 1,
+            Self::ApplicationFailed | Self::Found => 1,
             Self::Usage => 2,
             Self::Unreachable => 3,
             Self::Unschedulable => 4,

@@ -3,6 +3,7 @@
 
 mod application;
 mod ask;
+mod check;
 mod cli;
 mod commands;
 mod compare;
@@ -16,6 +17,7 @@ mod master;
 mod one_command;
 mod output;
 mod own_cluster;
+mod own_command;
 mod progress;
 mod pyspark;
 mod refusal;
@@ -59,6 +61,9 @@ pub fn main() -> ExitCode {
     let (cli, comparison) = match request {
         Ok(Request::Submit(cli)) => (spark_command.into_iter().fold(*cli, cli::as_spark_command), None),
         Ok(Request::Compare(cli, flags)) => (*cli, Some(flags)),
+        Ok(Request::Check(flags)) => {
+            return check::run(flags, started).map_or_else(|failure| failed(&failure), code);
+        }
         Ok(Request::Script(name, arguments)) => return failed(&own_cluster::run_script(name, &arguments)),
         Ok(Request::Help) => {
             return output::print(one_command::HELP)

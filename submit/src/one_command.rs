@@ -1,10 +1,11 @@
 //! `firesteel`: this program under the one name that a newcomer has to learn. It speaks Spark's SQL, finds the cluster that it has
 //! started, and runs in local mode without one. Pure: its command lines become `submit`'s.
 
+use crate::check::CheckFlags;
 use crate::cli::{self, Cli, Common, Submission};
 use crate::compare::{self, CompareFlags};
 use clap::error::ErrorKind;
-use clap::{Args, CommandFactory, FromArgMatches};
+use clap::{Args, CommandFactory, FromArgMatches, Parser};
 use firesteel_common::nearest;
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
@@ -19,6 +20,7 @@ Usage: firesteel COMMAND [OPTIONS]
 Commands:
   run      Run a PySpark script, a jar or a file of Spark's SQL
   sql      Run Spark's SQL: -e \"SELECT …\", a file, or a shell
+  check    List what would be refused in your jobs, without running them
   compare  Compare two tables, such as Spark's output and Firesteel's
   start    Start a cluster on this machine, with a web UI
   stop     Stop that cluster
@@ -35,7 +37,7 @@ After `pip install`, `firesteel on` makes `python job.py` use Firesteel beside a
 
 pub const FOR_A_CLUSTER: &str = "`firesteel start` starts one; --master or FIRESTEEL_MASTER names another";
 
-const OWN_COMMANDS: [&str; 6] = ["run", "sql", "shell", "compare", "start", "stop"];
+const OWN_COMMANDS: [&str; 7] = ["run", "sql", "shell", "check", "compare", "start", "stop"];
 
 #[derive(Debug)]
 pub enum Request {
@@ -43,6 +45,7 @@ pub enum Request {
     /// One of the scripts that start and stop daemons, with its arguments.
     Script(&'static str, Vec<OsString>),
     Submit(Box<Cli>),
+    Check(CheckFlags),
     Compare(Box<Cli>, Box<CompareFlags>),
 }
 
@@ -58,6 +61,7 @@ pub fn parse(mut arguments: Vec<OsString>) -> Result<Request, clap::Error> {
         "help" | "-h" | "--help" => return Ok(Request::Help),
         "start" => return Ok(Request::Script("start-all.sh", arguments.split_off(2))),
         "stop" => return Ok(Request::Script("stop-all.sh", arguments.split_off(2))),
+        "check" => return CheckFlags::try_parse_from(&arguments[1..]).map(Request::Check),
         "compare" => return parse_comparison(&arguments[1..]),
         "run" | "sql" | "shell" => drop(arguments.remove(1)),
         _ => {}

@@ -1,5 +1,6 @@
 //! Applications in Spark's languages: PySpark scripts, jars, and scripts in Spark's SQL.
 
+pub mod check;
 mod environment;
 mod executors;
 mod gateway;

@@ -53,7 +53,7 @@ pub struct Submission {
     /// `submit shell`
     #[arg(skip)]
     pub python_shell: bool,
-    /// `firesteel compare`
+    /// `firesteel compare` and `check`
     #[arg(skip)]
     pub own_module: Option<OwnModule>,
     /// The name that the program was started under, if it is one of Spark's.

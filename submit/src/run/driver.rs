@@ -311,7 +311,7 @@ fn process_end(status: ExitStatus) -> ProcessEnd {
 }
 
 /// The driver's program: `FIRESTEEL_ENGINE`, or the one installed beside `submit`.
-pub(super) fn engine() -> Result<PathBuf, Failure> {
+pub fn engine() -> Result<PathBuf, Failure> {
     let path = match std::env::var_os("FIRESTEEL_ENGINE") {
         Some(path) => PathBuf::from(path),
         None => std::env::current_exe()

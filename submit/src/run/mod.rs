@@ -14,6 +14,7 @@ mod shell;
 mod submission;
 
 pub use cloud_logins::{Use, add_aws};
+pub use driver::engine;
 
 use crate::application::Application;
 use crate::display;

@@ -8,7 +8,8 @@ from collections import Counter
 import pytest
 from firesteel.compare import report
 from firesteel.compare.comparison import CompareOptions, compare_tables
-from firesteel.compare.results import CompareError, Tolerance
+from firesteel.compare.results import Tolerance
+from firesteel.own_command import CommandError
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
@@ -184,7 +185,7 @@ def test_text_files(compare_files, a, b, verdict):
     ],
 )
 def test_what_cannot_be_read_whole_gets_no_verdict(compare_files, a, options, words):
-    with pytest.raises((CompareError, PySparkException), match=words):
+    with pytest.raises((CommandError, PySparkException), match=words):
         compare_files(a, {"0.csv": "1,a\n"}, **options)
 
 

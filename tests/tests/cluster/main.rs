@@ -6,6 +6,7 @@ mod architecture;
 mod backups;
 mod cached;
 mod catalog;
+mod check;
 mod ci;
 mod clouds;
 mod cluster_warehouse;

@@ -8,11 +8,12 @@ from dataclasses import dataclass, field
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
-from firesteel.compare.results import CompareError, Comparison, RowDifferences, Tolerance
+from firesteel.compare.results import Comparison, RowDifferences, Tolerance
 from firesteel.compare.rows import ComparedColumn, RowComparison
 from firesteel.compare.schemas import ColumnPair, find_column, match_schemas, partition_difference
 from firesteel.compare.tables import locate, open_tables
 from firesteel.compare.values import groupable, groupable_type
+from firesteel.own_command import CommandError
 
 
 @dataclass(frozen=True)
@@ -36,7 +37,7 @@ def compare_tables(spark: SparkSession, name_a: str, name_b: str, options: Compa
     match = match_schemas(frame_a.schema, frame_b.schema, options.ignore)
     schema = match.differences + partition_difference(a.partition_columns, b.partition_columns)
     if not match.pairs and not schema:
-        raise CompareError("no column is left to compare", "name fewer columns with --ignore")
+        raise CommandError("no column is left to compare", "name fewer columns with --ignore")
 
     columns = [ComparedColumn(p.name, f"c{index}", groupable_type(p.data_type)) for index, p in enumerate(match.pairs)]
     key = [columns[find_column(name, [column.name for column in columns], "--key")] for name in options.key]

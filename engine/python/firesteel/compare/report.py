@@ -10,6 +10,7 @@ import unicodedata
 from dataclasses import dataclass, field
 
 from firesteel.compare.results import ChangedColumn, Comparison, TableSummary, UnmatchedRows
+from firesteel.terminal import counted, printable
 
 JSON_VERSION = 1
 MAX_CELL_CHARACTERS = 40
@@ -40,21 +41,12 @@ class Section:
     table: list[list[str]] = field(default_factory=list)
 
 
-def _rows(count: int) -> str:
-    return f"{count:,} row" + ("" if count == 1 else "s")
-
-
-def _printable(text: str) -> str:
-    """Control characters would command the terminal, and invisible ones would hide a difference."""
-    return "".join(char if char.isprintable() else ascii(char)[1:-1] for char in text)
-
-
 def _cell(value: str | None, start: int = 0) -> str:
     if value is None:
         return "NULL"
 
     end = start + MAX_CELL_CHARACTERS
-    shown = ("…" if start else "") + _printable(value[start:end]) + ("…" if len(value) > end else "")
+    shown = ("…" if start else "") + printable(value[start:end]) + ("…" if len(value) > end else "")
     return f'"{shown}"' if shown in ("", "NULL") or shown != shown.strip() else shown
 
 
@@ -78,12 +70,12 @@ def _column_section(column: ChangedColumn, key: list[str]) -> Section:
         [*[_cell(value.key[name]) for name in shown], *_changed_cells(value.a, value.b)] for value in column.examples
     ]
     table = [[*shown, "in A", "in B"], *rows] if rows else []
-    return Section(f"{column.name} differs in {_rows(column.rows)}", table=table)
+    return Section(f"{column.name} differs in {counted(column.rows, 'row')}", table=table)
 
 
 def _unmatched_section(unmatched: UnmatchedRows, side: str) -> Section:
     table = [list(unmatched.examples[0]), *[[_cell(value) for value in row.values()] for row in unmatched.examples]]
-    section = Section(f"{_rows(unmatched.rows)} only in {side}", table=table)
+    section = Section(f"{counted(unmatched.rows, 'row')} only in {side}", table=table)
     if unmatched.duplicates:
         section.sentences.append(f"Further copies of a row that both tables have: {unmatched.duplicates:,}.")
     return section
@@ -97,7 +89,9 @@ def _summary(comparison: Comparison) -> list[str]:
 
     if rows.within_tolerance:
         limits = f"--rtol {comparison.tolerance.rtol:g} --atol {comparison.tolerance.atol:g}"
-        sentences.append(f"In {_rows(rows.within_tolerance)}, floats are equal only within the tolerance ({limits}).")
+        sentences.append(
+            f"In {counted(rows.within_tolerance, 'row')}, floats are equal only within the tolerance ({limits})."
+        )
     if rows.changed and rows.key_is_guessed:
         sentences.append(f"Changed rows were paired by {', '.join(rows.key)}. Pass --key to choose other columns.")
     if not rows.key and rows.only_in_a.rows and rows.only_in_b.rows:
@@ -129,19 +123,19 @@ def _aligned(table: list[list[str]]) -> list[str]:
 def as_text(comparison: Comparison) -> str:
     paragraphs = []
     for section in _sections(comparison):
-        table = [[_printable(cell) for cell in row] for row in section.table]
+        table = [[printable(cell) for cell in row] for row in section.table]
         lines = _aligned(table)
         if table and len(table[0]) > len(table) + 1 and max(map(len, lines)) > MAX_TABLE_WIDTH:
             lines = _aligned([list(column) for column in zip(*table, strict=True)])
 
-        body = [f"  {line}" for line in [*lines, *map(_printable, section.sentences)]]
-        paragraphs.append("\n".join([_printable(section.title), *body]))
+        body = [f"  {line}" for line in [*lines, *map(printable, section.sentences)]]
+        paragraphs.append("\n".join([printable(section.title), *body]))
     return "\n\n".join(paragraphs) + "\n"
 
 
 def as_page(comparison: Comparison) -> str:
     def element(tag: str, text: str) -> str:
-        return f"<{tag}>{html.escape(_printable(text))}</{tag}>"
+        return f"<{tag}>{html.escape(printable(text))}</{tag}>"
 
     parts = []
     for number, section in enumerate(_sections(comparison)):

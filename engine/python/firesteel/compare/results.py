@@ -5,14 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 
-class CompareError(Exception):
-    """The tables cannot be compared. The message names the cause, and the hint a way out."""
-
-    def __init__(self, message: str, hint: str = "") -> None:
-        super().__init__(message)
-        self.hint = hint
-
-
 @dataclass(frozen=True)
 class Tolerance:
     """Two floats are equal if `|a - b| <= atol + rtol * max(|a|, |b|)`."""

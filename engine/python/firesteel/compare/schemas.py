@@ -7,7 +7,8 @@ from dataclasses import dataclass, field
 
 from pyspark.sql.types import ArrayType, DataType, MapType, StringType, StructType
 
-from firesteel.compare.results import CompareError, SkippedColumn
+from firesteel.compare.results import SkippedColumn
+from firesteel.own_command import CommandError
 
 
 @dataclass(frozen=True)
@@ -34,7 +35,7 @@ def find_column(name: str, names: list[str], flag: str) -> int:
 
     meant = difflib.get_close_matches(name, names, n=1)
     hint = f"did you mean {meant[0]}?" if meant else f"it can name {', '.join(names)}"
-    raise CompareError(f"{flag} names {name}, which is not among the compared columns", hint)
+    raise CommandError(f"{flag} names {name}, which is not among the compared columns", hint)
 
 
 def _partners(names_a: list[str], names_b: list[str]) -> dict[int, int]:

@@ -14,7 +14,8 @@ from pyspark.errors import ParseException
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
-from firesteel.compare.results import CompareError, TableSummary
+from firesteel.compare.results import TableSummary
+from firesteel.own_command import CommandError
 
 LAKE_DIRECTORIES = {
     "delta": {"_delta_log"},
@@ -75,7 +76,7 @@ def locate(spark: SparkSession, name: str, format_name: str | None) -> Location:
     extensions = (EXTENSIONS.get(part) for part in reversed(file.getName().lower().split(".")[1:]))
     format_name = format_name or next(filter(None, extensions), None)
     if format_name is None:
-        raise CompareError(f"the name of {file} does not tell its format", "name it, as in --format parquet")
+        raise CommandError(f"the name of {file} does not tell its format", "name it, as in --format parquet")
     return Location(name, format_name, partition_columns, str(file))
 
 
@@ -85,7 +86,7 @@ def _catalog_table(spark: SparkSession, name: str) -> Location:
     except ParseException:
         exists = False
     if not exists:
-        raise CompareError(f"{name} is neither a path nor a table", "`firesteel sql -e 'SHOW TABLES'` lists the tables")
+        raise CommandError(f"{name} is neither a path nor a table", "`firesteel sql -e 'SHOW TABLES'` lists the tables")
     return Location(name, "table", [column.name for column in spark.catalog.listColumns(name) if column.isPartition])
 
 
@@ -100,7 +101,7 @@ def _data_files(files: Any, status: Any, partition_columns: list[str]) -> Iterat
     for name, entry in visible.items():
         # Spark's readers skip it without a word, so its rows would not be compared.
         if entry.isDirectory() and "=" not in name:
-            raise CompareError(f"{entry.getPath()} is a directory, but no partition", "compare each table by itself")
+            raise CommandError(f"{entry.getPath()} is a directory, but no partition", "compare each table by itself")
 
     for name, entry in visible.items():
         column = [unquote(name.partition("=")[0])] if entry.isDirectory() else []

@@ -12,10 +12,13 @@ REASONS = {
 }
 
 
+def reason(name: str) -> str | None:
+    return next((reason for word, reason in REASONS.items() if word in name.lower()), None)
+
+
 def attribute(owner: str, name: str) -> AttributeError:
     if name.startswith("_j"):
         return no_jvm(f"{owner}.{name}")
-    for word, reason in REASONS.items():
-        if word in name.lower():
-            return AttributeError(f"{owner}.{name} is not offered here: {reason}")
+    if why := reason(name):
+        return AttributeError(f"{owner}.{name} is not offered here: {why}")
     return AttributeError(f"{owner!r} object has no attribute {name!r}")

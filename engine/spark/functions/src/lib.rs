@@ -56,7 +56,7 @@ pub use keys::{equality_key, needs_equality_key, sort_key};
 pub use lambdas::captures::with_list_views;
 pub use lambdas::{higher_order, lambda_parameters, lambda_variable};
 pub use literal::literal;
-pub use lookup::{defaults, helper};
+pub use lookup::{check_not_refused, defaults, helper};
 pub use shared_json_parse::SharedJsonParse;
 pub use text::hive::hive_strings;
 pub use text::number as number_text;

@@ -89,6 +89,14 @@ fn is_refused(name: &str) -> bool {
     REFUSED.iter().any(|start| name.starts_with(start))
 }
 
+/// Fails for a function of Spark's that is missing here. `name` is in lower case.
+pub fn check_not_refused(name: &str) -> Result<(), Condition> {
+    match is_refused(name) && !KNOWN.entries.contains_key(name) {
+        true => Err(Condition::unsupported(format!("the function `{name}`"))),
+        false => Ok(()),
+    }
+}
+
 pub(crate) fn functions() -> Vec<Arc<ScalarUDF>> {
     FUNCTIONS.values().cloned().collect()
 }
@@ -100,10 +108,8 @@ pub(crate) fn own(name: &str) -> Result<Arc<ScalarUDF>, Condition> {
 
 /// A call by the name that a user wrote, in lower case.
 pub(crate) fn scalar(name: &str, arguments: Vec<Typed>, session: &Session) -> Built {
+    check_not_refused(name)?;
     let found = KNOWN.entries.get(name);
-    if found.is_none() && is_refused(name) {
-        return Err(Condition::unsupported(format!("the function `{name}`")));
-    }
     if found.is_none() && crate::lambdas::has(name) {
         return crate::higher_order(
             name,

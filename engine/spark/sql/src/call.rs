@@ -157,6 +157,21 @@ impl Parser<'_> {
         }
     }
 
+    /// A [`Self::call`] of a scalar, aggregate, window or generator function, for [`crate::called_functions`].
+    pub fn noted_call(&mut self, name: String) -> Result<Expression> {
+        let offset = self.token().start;
+        let call = self.call(name)?;
+
+        let function = match &call {
+            Expression::Window { function, .. } => function,
+            other => other,
+        };
+        if let Expression::Function { name, .. } = function {
+            self.calls.insert(offset, name.clone());
+        }
+        Ok(call)
+    }
+
     /// `(…)` behind a function's name, and all that may follow.
     pub fn call(&mut self, name: String) -> Result<Expression> {
         self.expect("(")?;

@@ -88,6 +88,31 @@ pub fn parse_statement_with(text: &str, arguments: &Arguments) -> Result<Stateme
     })
 }
 
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FunctionCall {
+    pub name: String,
+    /// From 1.
+    pub line: usize,
+}
+
+/// The calls in a statement, as far as it can be parsed. Operators and table functions are not among them.
+pub fn called_functions(text: &str) -> Vec<FunctionCall> {
+    let calls = with_stack(text, |text| {
+        let arguments = Arguments::default();
+        let mut parser = Parser::new(text, &arguments)?;
+        drop(parser.statement());
+        Ok(parser.calls)
+    });
+
+    let line_ends = Vec::from_iter(text.match_indices('\n').map(|(at, _)| at));
+    let line = |offset| line_ends.partition_point(|end| *end < offset) + 1;
+    calls
+        .unwrap_or_default()
+        .into_iter()
+        .map(|(offset, name)| FunctionCall { name, line: line(offset) })
+        .collect()
+}
+
 /// What `filter("i = 1")`, `selectExpr` and `expr` take; perhaps with `AS name`.
 pub fn parse_expression(text: &str) -> Result<Expression, Condition> {
     parse_expression_with(text, &Arguments::default())

@@ -1,5 +1,6 @@
 //! What all parts of the parser share: the place in the text, and what names mean there.
 
+use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 
 use firesteel_spark_tree::syntax::Reader;
@@ -30,6 +31,8 @@ pub(crate) struct Parser<'a> {
     pub open_cases: usize,
     /// How many of them have this place between `CASE` and their first `WHEN`.
     pub open_subjects: usize,
+    /// The functions that are called by name, by the offsets of their arguments.
+    pub calls: BTreeMap<usize, String>,
     brackets: Brackets,
 }
 
@@ -60,6 +63,7 @@ impl<'a> Parser<'a> {
             windows: Vec::new(),
             open_cases: 0,
             open_subjects: 0,
+            calls: BTreeMap::new(),
             brackets,
         })
     }

@@ -305,7 +305,7 @@ impl Parser<'_> {
                 matches!(qualifiers.join(".").to_lowercase().as_str(), "builtin" | "system.builtin")
             };
             let last = parts.len() - 1;
-            return self.call(parts[if is_builtin(&parts[..last]) { last } else { 0 }..].join("."));
+            return self.noted_call(parts[if is_builtin(&parts[..last]) { last } else { 0 }..].join("."));
         }
         let parameter = parts
             .first()

@@ -118,7 +118,7 @@ impl Parser<'_> {
         while self.take_all(&["LATERAL", "VIEW"]) {
             let outer = self.sees("OUTER") && self.sees_at(2, "(") && self.take("OUTER");
             let name = self.qualified_name()?.join(".");
-            let function = self.call(name)?;
+            let function = self.noted_call(name)?;
             let named =
                 matches!(self.token().kind, Kind::Word | Kind::Quoted) && !self.sees_relation_clause();
             // `explode(a) AS x` names the column.

@@ -1,0 +1,3 @@
+from firesteel import own_command
+
+own_command.serve("firesteel.check.command")
