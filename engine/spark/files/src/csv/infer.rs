@@ -1,5 +1,6 @@
 //! What a CSV file's columns are called, and which types their values have: the narrowest that all of them fit.
 
+use super::misread::{self, SAMPLE_RECORDS, SampledRecord, USUAL_SEPARATORS};
 use super::records::Records;
 use super::{CsvReadOptions, read};
 use crate::patterns::Clock;
@@ -233,17 +234,50 @@ impl Parser for SchemaInference {
     }
 }
 
-/// The first record of a file and the names in it.
+pub struct FirstRecord {
+    pub text: String,
+    pub names: Vec<String>,
+    /// Why the file looks misread, in words that follow its name.
+    pub notice: Option<String>,
+}
+
 pub async fn first_record(
     store: &Arc<dyn ObjectStore>,
     file: &ObjectMeta,
     reading: &Arc<CsvReadOptions>,
-) -> Result<Option<(String, Vec<String>)>> {
+) -> Result<Option<FirstRecord>> {
     text::begin(store, file, &reading.encoding, |text, last| {
         let mut records = Records::new(Arc::clone(reading));
         let record = records.next(text, 0, last)?;
-        let content = String::from_utf8_lossy(&text[record.start..record.end]).into_owned();
-        Some((content, header(records.tokens.iter(text), reading)))
+        Some(FirstRecord {
+            text: String::from_utf8_lossy(&text[record.start..record.end]).into_owned(),
+            names: header(records.tokens.iter(text), reading),
+            notice: notice_of_misreading(text, last, reading),
+        })
     })
     .await
+}
+
+/// From as many records as the text has whole, so it costs no further request.
+fn notice_of_misreading(text: &[u8], last: bool, reading: &Arc<CsvReadOptions>) -> Option<String> {
+    let separator = String::from_utf8_lossy(&reading.dialect.separator);
+    // Any other one was chosen on purpose, often to get whole lines.
+    if !USUAL_SEPARATORS.iter().any(|usual| separator.chars().eq([*usual])) {
+        return None;
+    }
+
+    let mut records = Records::new(Arc::clone(reading));
+    let mut sample = Vec::new();
+    let mut at = 0;
+    while sample.len() < SAMPLE_RECORDS
+        && let Some(record) = records.next(text, at, last)
+    {
+        sample.push(SampledRecord {
+            text: String::from_utf8_lossy(&text[record.start..record.end]).into_owned(),
+            values: records.tokens.iter(text).count(),
+            filled_values: records.tokens.iter(text).filter(|token| !token.text.is_empty()).count(),
+        });
+        at = record.next;
+    }
+    misread::notice(&sample, &separator)
 }

@@ -1,10 +1,11 @@
 //! CSV as Spark reads and writes it.
 
 mod infer;
+mod misread;
 mod options;
 mod read;
 mod records;
 
-pub use infer::{Columns, SchemaInference, first_record};
+pub use infer::{Columns, FirstRecord, SchemaInference, first_record};
 pub use options::CsvReadOptions;
 pub use read::Reader;

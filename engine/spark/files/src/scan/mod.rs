@@ -340,11 +340,16 @@ impl Reader<'_> {
             first = record
                 .or_else(|error| text::skipped(reading.ignored, error).map(|()| None))
                 .map_err(failed)?;
-            if first.is_some() {
+            if let Some(first) = &first {
+                if let Some(notice) = &first.notice {
+                    (self.files.notify)(format!("{} {notice}", file.location.filename().unwrap_or_default()));
+                }
                 break;
             }
         }
-        let Some((record, names)) = first else { return Ok((content, Vec::new())) };
+        let Some(csv::FirstRecord { text: record, names, .. }) = first else {
+            return Ok((content, Vec::new()));
+        };
         let types = match options::flag(self.options, "inferschema", false)? {
             true => {
                 let first = reading.header.then_some(record);

@@ -145,7 +145,7 @@ pub async fn file_columns(
                 Content::Text(Format::Csv(reading)) => {
                     let first = csv::first_record(&store, file, reading).await.map_err(failed)?;
                     let names = table.table.file_schema().fields().iter().map(|field| field.name().clone());
-                    let columns = first.map(|(_, values)| names.take(values.len()).collect());
+                    let columns = first.map(|first| names.take(first.names.len()).collect());
                     return Ok(FileColumns { path, columns });
                 }
                 Content::Text(_) | Content::Connector(_) => None,

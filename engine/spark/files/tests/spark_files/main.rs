@@ -2,6 +2,7 @@
 
 mod columnar;
 mod keys;
+mod misread;
 mod read;
 mod travel;
 mod write;
