@@ -1,4 +1,4 @@
-"""Differences from Spark that are accepted, each as a normalization of both answers. docs/guide/pyspark.md lists them.
+"""Accepted differences from Spark, each as a normalization of both answers. docs/reference/differences.md lists them.
 
 The generator avoids those that no normalization can express (README.md).
 """
