@@ -287,9 +287,14 @@ fn delete_tree(directory: &str) -> io::Result<()> {
     let mut doomed = directory.to_owned();
     if !directory.ends_with(DELETED) {
         doomed = temporary(directory) + DELETED;
-        if found(fs::rename(directory, &doomed))?.is_none() {
-            return Ok(());
-        }
+        match found(fs::rename(directory, &doomed)) {
+            Ok(None) => return Ok(()),
+            // An overlay mount renames no directory of its lower layer.
+            Err(error) if error.kind() == ErrorKind::CrossesDevices => {
+                return found(fs::remove_dir_all(directory)).map(drop);
+            }
+            renamed => renamed?,
+        };
     }
     if let Err(error) = found(fs::remove_dir_all(&doomed)) {
         tracing::warn!("{doomed} could not be deleted: {error}");

@@ -277,9 +277,14 @@ impl Storage {
         let delete = move || {
             // So no reader sees a part of the rows, also after a crash.
             let hidden = directory.with_file_name(format!(".deleted-{}", uuid::Uuid::new_v4()));
-            if if_present(fs::rename(&directory, &hidden))?.is_none() {
-                return Ok(());
-            }
+            match if_present(fs::rename(&directory, &hidden)) {
+                Ok(None) => return Ok(()),
+                // An overlay mount renames no directory of its lower layer.
+                Err(error) if error.kind() == ErrorKind::CrossesDevices => {
+                    return fs::remove_dir_all(&directory);
+                }
+                renamed => renamed?,
+            };
             sync(&File::open(parent(&hidden))?)?;
             let left = |error: io::Error| format!("{error}; its files are left in {}", hidden.display());
             fs::remove_dir_all(&hidden).map_err(|error| io::Error::other(left(error)))
