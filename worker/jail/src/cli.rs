@@ -12,6 +12,11 @@ pub fn main() -> ExitCode {
     {
         return look_around(hidden.as_ref(), program.as_ref());
     }
+    if let [flag, orders, command @ ..] = arguments.as_slice()
+        && flag == firesteel_shadow::SUPERVISOR_FLAG
+    {
+        return crate::shadow::run(orders, command);
+    }
     if !arguments.is_empty() || std::io::stdin().is_terminal() {
         eprintln!(
             "firesteel-supervisor is started by firesteel-worker, one per driver and executor.\n\

@@ -7,7 +7,7 @@
 
 mod child;
 mod control;
-mod isolation;
+pub(crate) mod isolation;
 mod output;
 mod reap;
 pub mod spec;

@@ -31,7 +31,7 @@ pub struct Plan<'a> {
     pub run_as: Option<u32>,
 }
 
-fn err<T>(what: &str, path: &Path, result: rustix::io::Result<T>) -> Result<T, String> {
+pub fn err<T>(what: &str, path: &Path, result: rustix::io::Result<T>) -> Result<T, String> {
     result.map_err(|error| format!("cannot {what} {}: {}", path.display(), in_words(&io::Error::from(error))))
 }
 
@@ -139,14 +139,14 @@ fn bind(path: &Path) -> Result<(), String> {
     err("bind", path, mount(Some(path), path, None, libc::MS_BIND | libc::MS_REC, None))
 }
 
-fn copy_devices(granted: &BTreeSet<PathBuf>) -> Result<Vec<(PathBuf, OwnedFd)>, String> {
+pub fn copy_devices(granted: &BTreeSet<PathBuf>) -> Result<Vec<(PathBuf, OwnedFd)>, String> {
     let devices: BTreeSet<_> = DEVICES.iter().map(PathBuf::from).chain(granted.iter().cloned()).collect();
     let devices = devices.into_iter().filter(|path| path.exists());
     devices.map(|path| copy(&path).map(|tree| (path, tree))).collect()
 }
 
 /// A /dev with nothing in it but `devices` and what is the payload's own. Who is root may open every device by its number alone.
-fn private_devices(devices: Vec<(PathBuf, OwnedFd)>, shm_bytes: u64) -> Result<(), String> {
+pub fn private_devices(devices: Vec<(PathBuf, OwnedFd)>, shm_bytes: u64) -> Result<(), String> {
     let (dev, shm, pts) = (Path::new("/dev"), Path::new("/dev/shm"), Path::new("/dev/pts"));
     let has_terminals = pts.is_dir();
     tmpfs(
@@ -196,7 +196,7 @@ fn check(result: libc::c_long) -> rustix::io::Result<libc::c_long> {
     Err(Errno::from_io_error(&io::Error::last_os_error()).unwrap_or(Errno::IO))
 }
 
-fn mount(
+pub fn mount(
     source: Option<&Path>,
     target: &Path,
     kind: Option<&str>,
@@ -259,10 +259,7 @@ fn tmpfs(path: &Path, flags: libc::c_ulong, options: &str) -> Result<(), String>
 
 /// Of every mount: no devices, wherever somebody keeps some, and nothing to write but at or below one of `writable`.
 fn close(writable: &[PathBuf]) -> Result<(), String> {
-    let text = std::fs::read_to_string("/proc/self/mountinfo")
-        .map_err(|error| format!("cannot list mounts: {}", in_words(&error)))?;
-    for line in text.lines() {
-        let Some(point) = line.split(' ').nth(4).map(unescape) else { continue };
+    for point in mount_points()? {
         let is_writable = writable.iter().any(|path| point.starts_with(path));
         match restrict(&point, MOUNT_ATTR_NODEV | if is_writable { 0 } else { MOUNT_ATTR_RDONLY }) {
             // Another mount covers it, or it is in a directory that this user cannot enter.
@@ -271,6 +268,15 @@ fn close(writable: &[PathBuf]) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+pub fn mount_points() -> Result<Vec<PathBuf>, String> {
+    let text = std::fs::read("/proc/self/mountinfo")
+        .map_err(|error| format!("cannot list mounts: {}", in_words(&error)))?;
+    Ok(String::from_utf8_lossy(&text)
+        .lines()
+        .filter_map(|line| line.split(' ').nth(4).map(unescape))
+        .collect())
 }
 
 /// Octal escapes of blanks and backslashes.
@@ -297,7 +303,17 @@ fn set_read_only(path: &Path) -> Result<(), String> {
     restrict(path, MOUNT_ATTR_RDONLY)
 }
 
+/// Shows `source` at `target`, with all that is mounted below it, read-only and without devices.
+pub fn bind_read_only(source: &Path, target: &Path) -> Result<(), String> {
+    err("bind", source, mount(Some(source), target, None, libc::MS_BIND | libc::MS_REC, None))?;
+    set_attributes(target, libc::AT_RECURSIVE, MOUNT_ATTR_RDONLY | MOUNT_ATTR_NODEV)
+}
+
 fn restrict(path: &Path, attributes: u64) -> Result<(), String> {
+    set_attributes(path, 0, attributes)
+}
+
+fn set_attributes(path: &Path, flags: libc::c_int, attributes: u64) -> Result<(), String> {
     let name = CString::new(path.as_os_str().as_bytes()).map_err(|error| error.to_string())?;
     let attr = MountAttr { attr_set: attributes, attr_clr: 0, propagation: 0, userns_fd: 0 };
     // SAFETY: `name` ends with a zero and `attr` has the size that is given; both outlive the call.
@@ -306,7 +322,7 @@ fn restrict(path: &Path, attributes: u64) -> Result<(), String> {
             libc::SYS_mount_setattr,
             libc::AT_FDCWD,
             name.as_ptr(),
-            0 as libc::c_uint,
+            flags,
             &raw const attr,
             size_of::<MountAttr>(),
         )

@@ -14,7 +14,11 @@ pub fn is_unprivileged() -> bool {
 
 /// Empties the bounding set: no program can give them back, also not one that belongs to root.
 pub fn empty_bounding_set() -> rustix::io::Result<()> {
-    for capability in 0..=CAPABILITY_MAX {
+    narrow_bounding_set(CapabilitySet::empty())
+}
+
+pub fn narrow_bounding_set(kept: CapabilitySet) -> rustix::io::Result<()> {
+    for capability in (0..=CAPABILITY_MAX).filter(|number| kept.bits() >> number & 1 == 0) {
         // SAFETY: plain numbers.
         if unsafe { libc::prctl(libc::PR_CAPBSET_DROP, capability, 0, 0, 0) } != 0 {
             return match Errno::from_io_error(&std::io::Error::last_os_error()) {

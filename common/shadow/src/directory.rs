@@ -1,0 +1,135 @@
+//! Where each part of a shadow lies.
+
+use crate::manifest::Event;
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+/// The content of the file [`FORMAT_FILE`].
+pub const FORMAT: &str = "1";
+const FORMAT_FILE: &str = "firesteel-shadow";
+const MANIFEST: &str = "manifest.jsonl";
+/// It holds production rows.
+const PRIVATE: u32 = 0o700;
+
+#[derive(Debug, thiserror::Error)]
+pub enum ShadowError {
+    #[error("{0} is not the directory of a shadow run\nhint: firesteel run --shadow DIR job.py makes one")]
+    Missing(PathBuf),
+    #[error("{0} has other files, so it cannot become a shadow\nhint: name a new or an empty directory")]
+    NotEmpty(PathBuf),
+    #[error("{0} is a shadow of a newer Firesteel\nhint: name a new directory")]
+    Newer(PathBuf),
+    #[error("cannot use {path}: {source}")]
+    Io { path: PathBuf, source: io::Error },
+    #[error("{path} is damaged: {source}\nhint: run the jobs again with a new directory")]
+    Damaged { path: PathBuf, source: serde_json::Error },
+}
+
+impl ShadowError {
+    pub fn at(path: &Path) -> impl Fn(io::Error) -> Self {
+        |source| Self::Io { path: path.to_owned(), source }
+    }
+}
+
+#[derive(Debug, Clone)]
+pub struct ShadowDirectory {
+    /// Absolute, and without symbolic links.
+    root: PathBuf,
+}
+
+impl ShadowDirectory {
+    pub fn open(path: &Path) -> Result<Self, ShadowError> {
+        match fs::read_to_string(path.join(FORMAT_FILE)) {
+            // It is empty for a moment while another run creates it.
+            Ok(format) if format.trim() == FORMAT || format.is_empty() => {
+                Ok(Self { root: path.canonicalize().map_err(ShadowError::at(path))? })
+            }
+            Ok(_) => Err(ShadowError::Newer(path.to_owned())),
+            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+                Err(ShadowError::Missing(path.to_owned()))
+            }
+            Err(error) => Err(ShadowError::at(path)(error)),
+        }
+    }
+
+    pub fn open_or_create(path: &Path) -> Result<Self, ShadowError> {
+        let failed = ShadowError::at(path);
+        DirBuilder::new().recursive(true).mode(PRIVATE).create(path).map_err(&failed)?;
+        if fs::read_dir(path).map_err(&failed)?.next().is_none() {
+            fs::set_permissions(path, fs::Permissions::from_mode(PRIVATE)).map_err(&failed)?;
+            fs::write(path.join(FORMAT_FILE), FORMAT).map_err(&failed)?;
+        }
+
+        Self::open(path).map_err(|error| match error {
+            ShadowError::Missing(path) => ShadowError::NotEmpty(path),
+            other => other,
+        })
+    }
+
+    pub fn root(&self) -> &Path {
+        &self.root
+    }
+
+    /// Locked by the one run that may use the shadow.
+    pub fn lock_file(&self) -> PathBuf {
+        self.root.join(FORMAT_FILE)
+    }
+
+    /// What was written to disks, under its absolute path: the upper layer of all overlay mounts.
+    pub fn disk(&self) -> PathBuf {
+        self.root.join("disk")
+    }
+
+    /// What the supervisor needs for these mounts.
+    pub fn mounts(&self) -> PathBuf {
+        self.root.join("mounts")
+    }
+
+    /// What was written to object stores and HDFS.
+    pub fn stores(&self) -> PathBuf {
+        self.root.join("stores")
+    }
+
+    /// The changed entries of metastores and other catalogs.
+    pub fn catalogs(&self) -> PathBuf {
+        self.root.join("catalogs")
+    }
+
+    /// The rows that were meant for databases and topics.
+    pub fn recordings(&self) -> PathBuf {
+        self.root.join("recordings")
+    }
+
+    /// For files that end with a command.
+    pub fn scratch(&self) -> PathBuf {
+        self.root.join("scratch")
+    }
+
+    /// Where the supervisor says why it could not enforce a run.
+    pub fn failure_file(&self) -> PathBuf {
+        self.scratch().join("failure")
+    }
+
+    /// One call of the kernel appends the line, so several processes may note at once.
+    pub fn note(&self, event: &Event) -> Result<(), ShadowError> {
+        let path = self.root.join(MANIFEST);
+        let append = || {
+            let mut line = serde_json::to_vec(event)?;
+            line.push(b'\n');
+            File::options().create(true).append(true).open(&path)?.write_all(&line)
+        };
+        append().map_err(ShadowError::at(&path))
+    }
+
+    pub fn events(&self) -> Result<Vec<Event>, ShadowError> {
+        let path = self.root.join(MANIFEST);
+        let text = match fs::read_to_string(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
+            text => text.map_err(ShadowError::at(&path))?,
+        };
+        let events: Result<Vec<Event>, _> = text.lines().map(serde_json::from_str).collect();
+        events.map_err(|source| ShadowError::Damaged { path, source })
+    }
+}

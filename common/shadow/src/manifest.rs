@@ -1,0 +1,91 @@
+//! What the runs of a shadow have done: one [`Event`] a line, in JSON. `firesteel/compare/manifest.py` reads it too.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+/// One run follows another, so each event belongs to the last `Started` before it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
+pub enum Event {
+    Started {
+        job: String,
+        time_ms: u64,
+    },
+    Read {
+        location: String,
+    },
+    /// Noted before the write begins, so that one that is killed is known too.
+    Wrote {
+        #[serde(flatten)]
+        output: Output,
+        source_line: String,
+        time_ms: u64,
+    },
+    /// A column of an output that another run would fill differently.
+    Varies {
+        location: String,
+        column: String,
+        variation: Variation,
+    },
+    /// `what` follows "the shadow run has refused".
+    Refused {
+        what: String,
+    },
+    /// A run that was killed has none.
+    Ended {
+        exit_code: u8,
+        cpu_ms: u64,
+        /// Of its largest process.
+        peak_memory_bytes: u64,
+    },
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Output {
+    pub kind: OutputKind,
+    /// An absolute path, a URL, or the address of a database's table or a topic. Without a login.
+    pub location: String,
+    /// Its name in a catalog, where the location alone does not tell the current version.
+    pub table: Option<String>,
+    pub format: Option<String>,
+    /// What a reader needs of the options and settings. None of them is a secret.
+    pub options: BTreeMap<String, String>,
+    pub settings: BTreeMap<String, String>,
+    pub is_append: bool,
+    /// For a database's table or a topic: the Parquet files with the rows, below the shadow's directory.
+    pub recording: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OutputKind {
+    #[default]
+    Files,
+    /// Of a streaming query. It is not compared.
+    Checkpoint,
+    Database,
+    Topic,
+}
+
+/// Ordered by how little of the value can be compared.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Variation {
+    /// An array of `collect_list` or `collect_set`, whose elements come in any order.
+    ElementOrder,
+    /// A value that depends on such an order.
+    RowOrder,
+    Random,
+    Clock,
+}
+
+impl Output {
+    pub fn files(location: &str) -> Self {
+        Self { location: location.to_owned(), ..Self::default() }
+    }
+}
+
+pub fn now_ms() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
+}

@@ -1,0 +1,26 @@
+//! What `submit` tells the supervisor of a shadow run.
+
+use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+/// The supervisor's first argument. [`Orders`] follow as JSON, and then the engine's command line.
+pub const SUPERVISOR_FLAG: &str = "--shadow";
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Orders {
+    pub directory: PathBuf,
+    /// Directories below which the job writes although they belong to another user or group.
+    pub shared_directories: Vec<PathBuf>,
+    pub allowed_hosts: Vec<AllowedHost>,
+    /// The only descriptor that the engine inherits, beside the standard ones.
+    pub launch_fd: Option<i32>,
+}
+
+/// A server that user code may connect to.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AllowedHost {
+    pub name: String,
+    pub addresses: Vec<IpAddr>,
+    pub port: u16,
+}
