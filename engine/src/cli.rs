@@ -20,6 +20,9 @@ const PANICKED: u8 = 101;
 #[derive(Parser)]
 #[command(name = "firesteel-engine", version, args_override_self = true)]
 struct Cli {
+    /// Diverts writes to servers into this directory (given by submit, whose supervisor diverts those to disks).
+    #[arg(long, hide = true)]
+    shadow: Option<PathBuf>,
     #[command(subcommand)]
     command: Command,
 }
@@ -119,6 +122,10 @@ fn key_value(text: &str) -> Result<(String, String), String> {
 pub fn main(freed: FreedMemory) -> ExitCode {
     freed.register();
     let cli = Cli::parse();
+    if let Some(Err(error)) = cli.shadow.as_deref().map(firesteel_shadow::Shadow::enter) {
+        eprintln!("error: {error}");
+        return ExitCode::from(1);
+    }
     // In local and client mode the limit is the shell's, 256 on macOS. A JVM raises it, too.
     firesteel_security::raise_open_files_limit();
     // The first thread has the stack that the shell allows.

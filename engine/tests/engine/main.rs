@@ -40,6 +40,7 @@ mod rules;
 mod script;
 mod session;
 mod settings;
+mod shadow_store;
 mod shuffle;
 mod sizing;
 mod skew;

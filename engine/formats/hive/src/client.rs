@@ -2,6 +2,7 @@
 
 use crate::glue::Glue;
 use crate::model::{Database, Partition, Table};
+use crate::shadow::ShadowMetastore;
 use crate::thrift_client::ThriftClient;
 use async_trait::async_trait;
 use datafusion::execution::runtime_env::RuntimeEnv;
@@ -147,6 +148,17 @@ impl MetastoreConfig {
 
     /// Reaches no server.
     pub fn client(self, settings: &Properties, runtime: &Arc<RuntimeEnv>) -> Arc<dyn MetastoreClient> {
+        let Some(shadow) = firesteel_shadow::Shadow::current() else {
+            return self.real_client(settings, runtime);
+        };
+        let server = match &self {
+            Self::Thrift { uris } => uris.clone(),
+            Self::Glue { catalog_id, .. } => format!("glue {}", catalog_id.as_deref().unwrap_or_default()),
+        };
+        Arc::new(ShadowMetastore::new(shadow, &server, self.real_client(settings, runtime)))
+    }
+
+    fn real_client(self, settings: &Properties, runtime: &Arc<RuntimeEnv>) -> Arc<dyn MetastoreClient> {
         match self {
             Self::Thrift { uris } => Arc::new(ThriftClient::new(uris, settings)),
             Self::Glue { endpoint, region, catalog_id, identity } => Arc::new(Glue {

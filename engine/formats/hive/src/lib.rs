@@ -7,6 +7,7 @@ mod mapping;
 pub mod model;
 mod partitions;
 mod replacement;
+mod shadow;
 mod thrift_client;
 
 pub use catalog::MetastoreCatalog;

@@ -107,6 +107,7 @@ pub async fn publish(commits: &[TableCommit<'_>], written: &mut Vec<String>) -> 
         TableOperations::Sql(catalog, _) => catalog.commit(commits, written).await,
         TableOperations::Hive(catalog, table) => catalog.commit(table, first, written).await,
         TableOperations::Rest(catalog, _) => catalog.commit(commits).await,
+        TableOperations::Shadow(catalog, _) => catalog.commit(commits, written).await,
         TableOperations::ReadOnly => Err(first.table.read_only()),
     }
 }

@@ -76,15 +76,18 @@ impl LakeFormat for Iceberg {
                 warehouse: wanted("warehouse")?,
                 suffix: None,
             }),
-            "jdbc" => Arc::new(catalog::SqlCatalog::new(
-                name,
-                &wanted("uri")?,
-                &properties,
-                wanted("warehouse")?,
-                io,
-            )?),
+            "jdbc" => {
+                let uri = wanted("uri")?;
+                let catalog =
+                    catalog::SqlCatalog::new(name, &uri, &properties, wanted("warehouse")?, io.clone())?;
+                let store = Some(catalog.store.clone());
+                catalog::ShadowCatalog::in_shadow_run(Arc::new(catalog), store, io)
+            }
             "hive" | "glue" => Arc::new(catalog::HiveCatalog::new(name, &kind, &properties, io)?),
-            "rest" => Arc::new(catalog::RestCatalog::new(name, wanted("uri")?, properties, io)?),
+            "rest" => {
+                let catalog = catalog::RestCatalog::new(name, wanted("uri")?, properties, io.clone())?;
+                catalog::ShadowCatalog::in_shadow_run(Arc::new(catalog), None, io)
+            }
             _ => {
                 let what = format!("the type {kind} of the Iceberg catalog {name}");
                 return Err(Condition::unsupported(what)

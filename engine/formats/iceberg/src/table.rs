@@ -1,6 +1,6 @@
 //! One version of an Iceberg table.
 
-use crate::catalog::{HiveCatalog, Identifier, RestCatalog, SqlCatalog, hadoop};
+use crate::catalog::{HiveCatalog, Identifier, RestCatalog, ShadowCatalog, SqlCatalog, hadoop};
 use crate::commit::{TableCommit, definition_updates, publish};
 use crate::metadata::{FORMAT_VERSION, Snapshot, TableMetadata};
 use crate::name_mapping::{self, NAME_MAPPING};
@@ -33,6 +33,7 @@ pub enum TableOperations {
     Sql(SqlCatalog, Identifier),
     Hive(HiveCatalog, Identifier),
     Rest(RestCatalog, Identifier),
+    Shadow(ShadowCatalog, Identifier),
     /// An earlier version, or a metadata file that was named itself.
     ReadOnly,
 }
@@ -43,6 +44,7 @@ impl TableOperations {
         match self {
             Self::Sql(catalog, _) => Some(&catalog.store),
             Self::Hive(catalog, _) => Some(&catalog.store),
+            Self::Shadow(catalog, _) => catalog.store.as_ref(),
             Self::Hadoop { .. } | Self::Rest(..) | Self::ReadOnly => None,
         }
     }
@@ -325,6 +327,9 @@ impl LakeTable for IcebergTable {
             TableOperations::Sql(catalog, table) => catalog.load_table(&table.namespace, &table.name).await,
             TableOperations::Hive(catalog, table) => catalog.load_table(&table.namespace, &table.name).await,
             TableOperations::Rest(catalog, table) => catalog.load_table(&table.namespace, &table.name).await,
+            TableOperations::Shadow(catalog, table) => {
+                catalog.load_table(&table.namespace, &table.name).await
+            }
             TableOperations::ReadOnly => Err(self.read_only()),
         }
     }
@@ -495,6 +500,11 @@ impl LakeTable for IcebergTable {
                 Ok(())
             }
             (TableOperations::Rest(own, _), Some(TableOperations::Rest(other, _)))
+                if own.name() == other.name() =>
+            {
+                Ok(())
+            }
+            (TableOperations::Shadow(own, _), Some(TableOperations::Shadow(other, _)))
                 if own.name() == other.name() =>
             {
                 Ok(())

@@ -80,6 +80,7 @@ pub fn condition(error: SourceError) -> Condition {
     let name = match error.sqlstate {
         UNREACHABLE | CONNECTION_LOST | LOGIN | TOO_MANY_CONNECTIONS => FAILED_CONNECTION,
         UNSUPPORTED => "UNSUPPORTED_FEATURE",
+        firesteel_sources::shadow::REFUSED_STATE => "SHADOW_REFUSED",
         CARDINALITY => "MERGE_CARDINALITY_VIOLATION",
         INVALID_OPTION => "INVALID_OPTIONS",
         NO_COLUMN => "COLUMN_NOT_DEFINED_IN_TABLE",

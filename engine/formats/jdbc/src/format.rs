@@ -66,7 +66,9 @@ impl TableFormat for JdbcFormat {
 
     async fn read(&self, table: &TableSpec, cx: &Context<'_>) -> Result<LoadedTable> {
         let declared = table.schema.as_ref().map(|schema| self.fields(schema)).transpose()?;
-        let provider = Arc::new(JdbcTable::open(options(table, cx)?, declared.as_deref()).await?);
+        let options = options(table, cx)?;
+        options.check_not_recorded()?;
+        let provider = Arc::new(JdbcTable::open(options, declared.as_deref()).await?);
         provider.notices.iter().for_each(|notice| (self.notify)(cx.state, notice));
         Ok(LoadedTable { provider, partition_by: Vec::new() })
     }

@@ -13,6 +13,7 @@ mod pgpass;
 pub mod read;
 pub mod replication;
 mod session;
+mod shadow;
 pub mod statements;
 mod table_info;
 mod time;

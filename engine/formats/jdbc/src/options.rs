@@ -175,6 +175,10 @@ impl JdbcOptions {
             return Err(invalid("numPartitions has to be at least 1"));
         }
         let read = ReadOptions::parse(&mut properties, num_partitions, settings)?;
+        if let Some(statement) = &read.session_init {
+            endpoint.check_stays_read_only(statement)?;
+            endpoint.make_session_read_only();
+        }
         let write = WriteOptions::parse(&mut properties)?;
         let notices = properties.unread(endpoint.dialect)?;
         Ok(Self { endpoint, relation, num_partitions, read, write, notices })

@@ -2,7 +2,7 @@
 
 use crate::client::Connection;
 use crate::error::{Result, unsupported};
-use crate::{Dialect, JdbcOptions};
+use crate::{Dialect, Endpoint, JdbcOptions};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -14,7 +14,10 @@ pub struct StatementResult {
     pub count: u64,
 }
 
-pub struct ScriptConnection(Connection);
+pub struct ScriptConnection {
+    client: Connection,
+    endpoint: Endpoint,
+}
 
 impl ScriptConnection {
     pub async fn open(
@@ -31,6 +34,7 @@ impl ScriptConnection {
             *endpoint.session.startup_options.get_or_insert_default() += &format!(" -c search_path={path}");
         }
 
+        endpoint.make_session_read_only();
         let mut client = endpoint.connect().await?;
         let is_set = "SELECT count(*) FROM pg_settings WHERE name = 'search_path' AND source = 'client'";
         if search_path.is_some() && client.number(is_set).await? == 0 {
@@ -40,15 +44,16 @@ impl ScriptConnection {
             ));
         }
         client.use_session().await?;
-        Ok(Self(client))
+        Ok(Self { client, endpoint })
     }
 
     /// SQL and the values of its text parameters take turns in `parts`.
     pub async fn run(&mut self, parts: &[String]) -> Result<StatementResult> {
-        let dialect = self.0.dialect();
+        let dialect = self.client.dialect();
         let part =
             |(index, part): (usize, &String)| if index % 2 == 0 { part.clone() } else { dialect.text(part) };
         let sql: String = parts.iter().enumerate().map(part).collect();
-        self.0.run_verbatim(&sql).await
+        self.endpoint.check_stays_read_only(&sql)?;
+        self.client.run_verbatim(&sql).await
     }
 }

@@ -22,6 +22,16 @@ pub enum Subscription {
     Assign(BTreeSet<TopicPartition>),
 }
 
+impl Subscription {
+    pub fn includes(&self, topic: &str) -> bool {
+        match self {
+            Self::Topics(topics) => topics.contains(topic),
+            Self::Pattern(pattern) => pattern.is_match(topic),
+            Self::Assign(partitions) => partitions.iter().any(|partition| partition.topic == topic),
+        }
+    }
+}
+
 /// As Spark's progress has it.
 impl fmt::Display for Subscription {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -40,6 +40,15 @@ impl KafkaWriter {
         Ok(Self { client: ClientConfig::take(options, Role::Producer, read_file, notices)?, topic })
     }
 
+    pub fn servers(&self) -> &str {
+        self.client.servers()
+    }
+
+    /// `None` if each row names its own.
+    pub fn topic(&self) -> Option<&str> {
+        self.topic.as_deref()
+    }
+
     /// Blocks until a broker has taken the login.
     pub fn connect(&self) -> Result<()> {
         check_producer(&self.client)
@@ -196,6 +205,12 @@ impl DataWriter for KafkaWriter {
         mut rows: SendableRecordBatchStream,
         _: &Arc<TaskContext>,
     ) -> datafusion::error::Result<CommitMessage> {
+        // Spark's dialect records the messages instead, and does not come here.
+        firesteel_sources::shadow::refuse(
+            || "a write to Kafka in the default dialect".to_owned(),
+            "use Spark's SQL or a DataFrame",
+        )?;
+
         let (producer, mut count) = (PRODUCERS.take(&self.client).map_err(in_task)?, 0);
         while let Some(batch) = rows.next().await.transpose()? {
             self.send(&producer, &batch).await.map_err(in_task)?;

@@ -7,6 +7,7 @@ use crate::warehouse::Guard;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_common::grants::ApplicationUser;
 pub use firesteel_common::grants::Privilege;
+use firesteel_shadow::{Event, Output, Shadow};
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -68,6 +69,16 @@ pub fn authorize_paths<'a>(
 ) -> BoxFuture<'a, Result<()>> {
     let access = access.into();
     Box::pin(async move {
+        // Only the default dialect comes here in local mode. Spark's notes more about its outputs.
+        if let Some(shadow) = Shadow::current() {
+            for location in paths.iter().map(|path| crate::shadow::plain_location(path)) {
+                match access {
+                    PathAccess::Needs(Privilege::Select) => shadow.note(&Event::Read { location })?,
+                    _ => shadow.note_output(Output::files(&location), "")?,
+                }
+            }
+        }
+
         match Caller::current().and_then(|caller| Guard::new(caller, runtime)) {
             Some(guard) => guard.check_paths(paths, access).await,
             None => Ok(()),

@@ -16,6 +16,7 @@ pub mod partitions;
 pub mod registry;
 pub mod replacement;
 pub mod scan;
+pub mod shadow;
 pub mod split_table;
 pub mod table;
 pub mod vended;

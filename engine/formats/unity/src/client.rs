@@ -86,8 +86,15 @@ impl Client {
         }
 
         let url = format!("{uri}/api/2.1/unity-catalog/{path}");
-        let mut answer = self.send(&method, &url, body).await;
         let may_repeat = method == Method::GET || path.starts_with("temporary-");
+        if !may_repeat {
+            let what = || format!("a change of the Unity Catalog {}", self.catalog);
+            let refused =
+                firesteel_sources::shadow::refuse(what, "it can write only to the tables that exist there");
+            refused.map_err(|error| self.failed(&format!("is not changed: {error}")))?;
+        }
+
+        let mut answer = self.send(&method, &url, body).await;
         for retry in 0..RETRIES_MAX {
             if !may_repeat
                 || answer.as_ref().is_ok_and(|(status, _)| ![429, 502, 503, 504].contains(&status.as_u16()))

@@ -12,6 +12,7 @@ mod lost_partitions;
 mod nested_columns;
 mod output;
 mod rate;
+mod recording;
 pub mod row_level;
 mod socket;
 mod vended;

@@ -9,6 +9,10 @@ use firesteel_spark_tree::{Condition, TableDefinition};
 
 impl StatementContext<'_> {
     pub fn authorize_paths(&self, paths: &[String], access: impl Into<PathAccess>) -> Result<(), Condition> {
+        let access = access.into();
+        if access == Privilege::Select.into() {
+            self.note_inputs(paths)?;
+        }
         if !is_enforced() {
             return Ok(());
         }

@@ -202,6 +202,7 @@ impl<'a> StatementContext<'a> {
         query: Query,
     ) -> Result<impl Iterator<Item = Result<RecordBatch, Condition>>, Condition> {
         self.check_runnable()?;
+        self.note_variations(&query.plan)?;
         let mut batches = self
             .wait(self.engine.run(query, &self.label, &self.source_line))?
             .map_err(|error| of_engine(&error))?;

@@ -33,6 +33,7 @@ mod scripting;
 mod session;
 pub mod session_cache;
 pub mod settings;
+pub mod shadow;
 mod statements;
 mod stream_status;
 pub mod tables;

@@ -51,6 +51,9 @@ pub fn execute(cx: &StatementContext<'_>, name: &str, options: &Options) -> Resu
     let reads = matches!(command, Command::Status | Command::List | Command::Read(_));
     let paths = Vec::from_iter(["path", "target"].iter().filter_map(|key| options.get(*key).cloned()));
     cx.authorize_paths(&paths, if reads { Privilege::Select.into() } else { PathAccess::PlainWrite })?;
+    for path in paths.iter().filter(|_| !reads) {
+        cx.note_output(|| firesteel_shadow::Output::files(path))?;
+    }
 
     let store = place::store(&cx.engine.context().state(), &address.store)?;
     let answer = cx.wait(run(store.as_ref(), &address.path()?, command))?.map_err(|error| {

@@ -9,6 +9,7 @@ use super::run::{Run, RunSettings};
 use super::state::State;
 use crate::Streams;
 use crate::sinks::PlannedSink;
+use firesteel_shadow::{Output, OutputKind, Shadow};
 use firesteel_spark_session::catalog::CachedRelation;
 use firesteel_spark_session::connector::Sink;
 use firesteel_spark_session::connector::stream_options::StreamOptions;
@@ -60,6 +61,12 @@ fn start_bound(
     relation_id: &str,
     mut start: WriteStream,
 ) -> Result<Arc<StreamingQuery>, Condition> {
+    if Shadow::current().is_some() && matches!(start.trigger, Trigger::ProcessingTime { .. }) {
+        cx.engine.notify(
+            "in a shadow run a stream takes what is there now and ends, as with availableNow".to_owned(),
+        );
+        start.trigger = Trigger::AvailableNow;
+    }
     let WriteStream { mode, trigger, .. } = start;
     let settings = RunSettings::of(&cx.functions.conf, mode, trigger)?;
     let (parts, schema) = first_pass(cx, relation_id, mode)?;
@@ -82,7 +89,14 @@ fn start_bound(
         return Err(invalid_stream("STREAMING_QUERY_NAME_IN_USE", message).raised_as(ILLEGAL));
     }
     let directory = match location {
-        Some(location) => Directory::open(cx, &location)?,
+        Some(location) => {
+            let directory = Directory::open(cx, &location)?;
+            cx.note_output(|| Output {
+                kind: OutputKind::Checkpoint,
+                ..Output::files(&directory.address())
+            })?;
+            directory
+        }
         None if !sink.is_durable() => Directory::in_memory(cx)?,
         None => {
             let message = "checkpointLocation must be specified, as an option or in spark.sql.streaming.checkpointLocation";

@@ -121,7 +121,11 @@ impl StoreFactory {
     ) -> Result<Arc<dyn ObjectStore>> {
         let (opened, _) = self.open(root, grant)?;
         let whole = (Kind::of(root) == Some(Kind::Http)).then(|| WholeFiles::new(self.scratch.clone()));
-        Ok(Arc::new(Remote::new(opened, whole, root.to_string())))
+        let store = Arc::new(Remote::new(opened, whole, root.to_string()));
+        match firesteel_shadow::Shadow::current() {
+            Some(shadow) => Ok(Arc::new(super::shadow::divert(shadow, root, store)?)),
+            None => Ok(store),
+        }
     }
 
     /// All stores with the same chain share its keys.

@@ -19,6 +19,7 @@ mod patience;
 mod remote;
 mod resume;
 mod s3;
+pub mod shadow;
 pub mod submitter;
 pub mod upload;
 mod vended_keys;

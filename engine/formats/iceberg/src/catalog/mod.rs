@@ -4,12 +4,14 @@ pub mod hadoop;
 mod hive;
 mod rest;
 mod rest_client;
+mod shadow;
 mod sql;
 mod sql_connection;
 mod vended;
 
 pub use hive::HiveCatalog;
 pub use rest::RestCatalog;
+pub use shadow::ShadowCatalog;
 pub use sql::SqlCatalog;
 pub use vended::renew_keys;
 

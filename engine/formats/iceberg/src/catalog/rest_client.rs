@@ -281,6 +281,15 @@ impl RestClient {
 
     /// Fails only if no answer has come. `path` follows the catalog's prefix.
     pub async fn request(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Response> {
+        // `ShadowCatalog` sends none of these.
+        if method != Method::GET {
+            let refused = firesteel_sources::shadow::refuse(
+                || format!("{method} {path} to a REST catalog"),
+                "leave this step out",
+            );
+            refused.map_err(firesteel_lake::error::storage)?;
+        }
+
         let sessions = || SESSIONS.lock().unwrap_or_else(PoisonError::into_inner);
         let send = async |session: &Session| {
             let body = ("application/json", body.map(Value::to_string).unwrap_or_default());

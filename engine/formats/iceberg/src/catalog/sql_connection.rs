@@ -80,7 +80,7 @@ impl Server {
             Self::Postgres(options) => {
                 let opened = Handle::current()
                     .block_on(ScriptConnection::open(options.clone(), &Properties::new()))?;
-                let mut connection = Connection::Postgres(opened);
+                let mut connection = Connection::Postgres(Box::new(opened));
 
                 // IF NOT EXISTS needs the right to create, and fails for the second of two at once.
                 let is_new = "SELECT 1 WHERE to_regclass('iceberg_tables') IS NULL OR to_regclass('iceberg_namespace_properties') IS NULL";
@@ -100,7 +100,7 @@ impl Server {
 
 pub enum Connection {
     Sqlite(rusqlite::Connection),
-    Postgres(ScriptConnection),
+    Postgres(Box<ScriptConnection>),
 }
 
 pub struct Answer {

@@ -75,7 +75,11 @@ pub async fn connect(endpoint: &Endpoint) -> Result<Connection> {
         machine_zone: time::zone(&endpoint.session.machine_zone),
     };
     client.execute("SET NAMES utf8mb4").await?;
+    if endpoint.is_shadowed() {
+        client.execute("SET SESSION TRANSACTION READ ONLY").await?;
+    }
     for statement in &endpoint.session.statements {
+        endpoint.check_stays_read_only(statement)?;
         client.execute(statement).await?;
     }
 
@@ -126,6 +130,11 @@ fn failed(server: &str, failure: &Error, broken: &'static str) -> SourceError {
             _ => of_server(server, error::OTHER, &text),
         };
     };
+    if answer.state == firesteel_sources::shadow::REFUSED_STATE
+        && let Some(refused) = crate::shadow::refused_write(server, &answer.message)
+    {
+        return refused;
+    }
     let sqlstate = match (answer.code, answer.state.get(..2).unwrap_or_default()) {
         (1045 | 1698, _) => error::LOGIN,
         (1044 | 1142 | 1143 | 1227, _) => error::NO_RIGHT,

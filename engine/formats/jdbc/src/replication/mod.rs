@@ -81,6 +81,7 @@ impl ReplicationOptions {
 
     pub async fn connect(&self) -> Result<Replication> {
         let endpoint = Endpoint { query_seconds: 0, ..self.endpoint.clone() };
+        endpoint.check_not_shadowed("a replication slot")?;
         let mut postgres = endpoint.within_timeout(postgres::open(&endpoint)).await?;
         postgres.use_session().await?;
         // Row security would leave rows out of a snapshot; this makes it an error.

@@ -64,6 +64,7 @@ impl JdbcWrite {
         (settings, ids): (&BTreeMap<String, String>, &WriteIds),
     ) -> Result<Planned> {
         let mut endpoint = given.endpoint.clone();
+        endpoint.check_not_shadowed("a change of rows")?;
         if endpoint.session.is_read_only {
             return Err(invalid("the connection has readOnly=true; write through another"));
         }

@@ -9,7 +9,7 @@ mod registration;
 mod scan;
 mod stream_sink;
 mod stream_source;
-mod write;
+pub(crate) mod write;
 
 use crate::write_options::{check_no_transforms, required_path};
 use datafusion::execution::runtime_env::RuntimeEnv;

@@ -152,6 +152,7 @@ impl Sink for FileSink {
         }
 
         self.check_log()?;
+        cx.note_files(&self.directory.address(), &self.format, &self.options)?;
         let staging = self.directory.below(STAGING).below(uuid::Uuid::new_v4());
         as_relation(cx, rows, |input| {
             let request = WriteRequest::saved(

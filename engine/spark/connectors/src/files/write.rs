@@ -76,6 +76,7 @@ pub fn write_files(
     };
     let in_order = firesteel_spark_plans::is_small(&plan, &cx.functions.conf);
     let options = &cx.hive_write_options(format).into_iter().chain(options.clone()).collect();
+    cx.note_files(path, format, options)?;
     let write = FileWrite {
         path,
         mode: &mode,

@@ -3,6 +3,7 @@
 mod connector;
 mod create;
 mod driver_manager;
+mod recording;
 mod row_level;
 mod transactions;
 mod write;
@@ -142,6 +143,7 @@ pub(super) fn read_jdbc(
         Some(table) => Arc::clone(table),
         None => open_jdbc(names.cx, options, columns).map(|table| Arc::clone(known.get_or_init(|| table)))?,
     };
+    table.options.check_not_recorded().map_err(condition)?;
     let declared = table.fields();
     names.check_read_first(&table.options.address(), check_not_staged(names.cx, &table))?;
     let scan = scan(Arc::new(table.with_sparks_filters()))?;

@@ -4,7 +4,6 @@ use super::jdbc_catalog;
 use super::transactions::{invalidate_caches, joins_transaction, keep_staged};
 use super::{jdbc_options_of, parse_jdbc};
 use crate::row_level::trees::without_rows;
-use firesteel_jdbc::JdbcOptions;
 use firesteel_jdbc::error::condition;
 use firesteel_jdbc::write::WriteIds;
 use firesteel_jdbc::write::{JdbcCommitter, JdbcWrite, Mode, Planned, Published, Spool, Staged};
@@ -31,8 +30,8 @@ pub fn mode(mode: SaveMode) -> Mode {
 pub fn save_jdbc(cx: &StatementContext<'_>, write: &WriteRequest) -> Result<(), Condition> {
     let input = cx.resolve(&write.input)?;
     let fields = input.fields().into_iter().map(Field::with_lengths_in_type).collect();
-    let options = parse_jdbc(cx, Direction::Write, &write.options)?;
-    write_rows(cx, &input, fields, &options, mode(write.mode.save_mode()), &write.partition_by).map(drop)
+    write_rows(cx, &input, fields, &write.options, mode(write.mode.save_mode()), &write.partition_by)
+        .map(drop)
 }
 
 /// `INSERT` and its relatives. Columns that it leaves out get the database's defaults.
@@ -103,9 +102,9 @@ pub fn write_jdbc(
     mode: Mode,
     partition_by: &[String],
 ) -> Result<Published, Condition> {
-    let options = parse_jdbc(cx, Direction::Write, options)?;
-    let published = write_rows(cx, input, fields, &options, mode, partition_by)?;
-    invalidate_caches(cx, options.address())?;
+    let address = parse_jdbc(cx, Direction::Write, options)?.address();
+    let published = write_rows(cx, input, fields, options, mode, partition_by)?;
+    invalidate_caches(cx, address)?;
     Ok(published)
 }
 
@@ -113,11 +112,17 @@ fn write_rows(
     cx: &StatementContext<'_>,
     input: &Resolved,
     fields: Vec<Field>,
-    options: &JdbcOptions,
+    given: &Options,
     mode: Mode,
     partition_by: &[String],
 ) -> Result<Published, Condition> {
+    let options = &parse_jdbc(cx, Direction::Write, given)?;
     firesteel_spark_files::check_names(&fields, cx.functions.case_sensitive)?;
+    if let Some(shadow) = firesteel_shadow::Shadow::current().filter(|_| options.is_recorded(&mode)) {
+        return super::recording::record_rows(cx, shadow, input, given, options, mode)
+            .map(|()| Published::default());
+    }
+
     let ids = cx.session.settings(|settings| settings.write_ids.get::<WriteIds>());
     let planned = JdbcWrite::plan(options, fields, mode, partition_by, (cx.functions.conf.all(), &ids));
     let Planned { write, notices } = cx.wait(planned)?.map_err(condition)?;

@@ -1,6 +1,7 @@
 //! `format("kafka")` for `spark.read` and `df.write`. Streams have the same reads and writes for their batches.
 
 mod message_fields;
+mod recording;
 mod stream_sink;
 mod stream_source;
 
@@ -120,6 +121,7 @@ impl Topics {
             &mut notices,
         )?;
         tell_ignored(cx, notices, &options);
+        recording::check_not_recorded(&read)?;
         let options = Arc::new(read);
         Ok(Self { fields: Arc::new(SampledFields::new(Arc::clone(&options), schema)), options })
     }
@@ -212,6 +214,10 @@ pub fn write_kafka(
         .map(|field| Expression::Column { parts: vec![field.name().clone()], plan_id: None });
     let input =
         cx.resolve(&Node::Project { input: Box::new(input), expressions: columns.collect() }.into())?;
+    if let Some(shadow) = firesteel_shadow::Shadow::current() {
+        return recording::record_messages(cx, shadow, writer, &input);
+    }
+
     cx.report_at_end(&input.observed)?;
     let plan;
     (plan, write.arrangement) = input.arranged(&Names::of(cx), &cx.functions)?;

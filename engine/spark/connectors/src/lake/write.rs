@@ -539,6 +539,17 @@ pub fn begin_lake(
     operation: &'static str,
 ) -> Result<LakeWrite, Condition> {
     cx.authorize_path(open.table.location(), Privilege::Modify)?;
+    cx.note_output(|| {
+        let table = &open.table;
+        let format = table.format().name();
+        // Only its catalog knows the current version of an Iceberg table.
+        let name = Some(table.name().to_owned()).filter(|name| format == "iceberg" && !name.contains('/'));
+        firesteel_shadow::Output {
+            format: Some(format.to_owned()),
+            table: name,
+            ..firesteel_shadow::Output::files(table.location())
+        }
+    })?;
     check_joinable(cx, open.table.as_ref())?;
     let direction = Direction::Write.name();
     keys::check_settings(open.table.as_ref(), direction, cx.functions.conf.all())?;

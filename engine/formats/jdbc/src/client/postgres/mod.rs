@@ -17,6 +17,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use firesteel_sources::SourceError;
 use firesteel_sources::columnar::Zone;
+use firesteel_sources::shadow::REFUSED_STATE;
 use futures::{SinkExt, TryStreamExt};
 use std::pin::pin;
 use std::time::Duration;
@@ -38,7 +39,7 @@ pub struct Postgres {
     /// What follows `SET`, until the session has got it. Behind a pooler such as PgBouncer each transaction may
     /// have another session, which others use too. So each sets these anew, with `SET LOCAL`.
     settings: Vec<String>,
-    /// The same for timeouts, which never go to the session.
+    /// The same for timeouts and a shadow run's ban on writes, which never go to the session.
     timeouts: Vec<String>,
     is_in_transaction: bool,
     /// The library keeps prepared statements for them, whose names would clash with the next client's.
@@ -106,6 +107,9 @@ pub async fn open(endpoint: &Endpoint) -> Result<Postgres> {
         has_type_lookups: false,
     };
 
+    if endpoint.is_shadowed() {
+        client.timeouts.push("transaction_read_only = on".to_owned());
+    }
     if endpoint.query_seconds > 0 {
         client.timeouts.push(format!("statement_timeout = '{}s'", endpoint.query_seconds));
     }
@@ -162,6 +166,11 @@ fn failed(server: &str, failure: &tokio_postgres::Error, broken: &'static str) -
         };
     };
     let code = answer.code().code();
+    if code == REFUSED_STATE
+        && let Some(refused) = crate::shadow::refused_write(server, answer.message())
+    {
+        return refused;
+    }
     let sqlstate = match (code, code.get(..2).unwrap_or_default()) {
         ("42501", _) => error::NO_RIGHT,
         ("42P01", _) => error::NO_TABLE,
@@ -292,6 +301,17 @@ impl Client for Postgres {
     }
 
     async fn use_session(&mut self) -> Result<()> {
+        // A pooler may have dropped the option of the start.
+        if firesteel_shadow::Shadow::current().is_some()
+            && self.query("SHOW default_transaction_read_only").await?.concat() != ["on"]
+        {
+            let what = || format!("a statement of the job's own in {}", self.server);
+            firesteel_sources::shadow::refuse(
+                what,
+                "its session is not read-only; connect without a pooler",
+            )?;
+        }
+
         let settings: String = self.settings.drain(..).map(|setting| format!("SET {setting};")).collect();
         self.client.batch_execute(&settings).await.map_err(self.lost())
     }
