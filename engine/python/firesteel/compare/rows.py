@@ -130,6 +130,10 @@ class RowComparison:
         if not floats or self._tolerance == Tolerance(0, 0):
             return leftover
 
+        is_flat = not any(isinstance(column.data_type, (ArrayType, StructType)) for column in floats)
+        if is_flat and leftover.may_pair:
+            leftover = self._counted(self._in_unsettled_cells(leftover, floats))
+
         for width, shift in GRIDS:
             if not leftover.may_pair or (math.isinf(width) and leftover.in_a + leftover.in_b > MAX_ROWS_WITHOUT_GRID):
                 break
@@ -137,6 +141,25 @@ class RowComparison:
             is_match = F.col("a").isNotNull() & F.col("b").isNotNull() & all_of(map(self._is_close, floats))
             leftover = self._counted(_rows_of(self._pairs(leftover, cells).filter(~is_match)))
         return leftover
+
+    def _in_unsettled_cells(self, leftover: Leftover, floats: list[ComparedColumn]) -> DataFrame:
+        """A round that sorts nothing, for tables in which all rows differ in their last digits.
+
+        A cell is settled if both sides have equally many rows in it, and its smallest and largest floats are close.
+        """
+        names = [f"cell_{number}" for number in range(len(self._columns))]
+        cells = [grid_cell(F.col(c.alias), c.data_type, self._tolerance, *GRIDS[0]) for c in self._columns]
+        rows = leftover.frame.withColumns(dict(zip(names, cells, strict=True)))
+
+        are_close = [is_close(F.min(c.alias), F.max(c.alias), c.data_type, self._tolerance) for c in floats]
+        is_settled = (F.count_if("in_a") * 2 == F.count("*")) & all_of(are_close)
+        unsettled = rows.groupBy(*names).agg(is_settled.alias("is_settled")).filter("NOT is_settled")
+        unsettled = self._cached(unsettled.select(*[F.col(name).alias(f"other_{name}") for name in names]))
+        # So the planner knows that they are few.
+        unsettled.count()
+
+        is_same_cell = all_of(F.col(name).eqNullSafe(F.col(f"other_{name}")) for name in names)
+        return rows.join(unsettled, is_same_cell, "left_semi").drop(*names)
 
     def _guess_key(self, leftover: Leftover, a: DataFrame, rows_in_a: int) -> list[ComparedColumn]:
         """The columns whose values the leftover rows of both sides share most often, as many as identify a row of A."""
