@@ -48,5 +48,5 @@ pub fn run(flags: CheckFlags, started: Instant) -> Result<Exit, Failure> {
 
     let request = CheckRequest { paths: flags.paths, engine: run::engine()?, shows_all: flags.verbose };
     let module = OwnModule { name: "check", arguments: Vec::new() };
-    Ok(own_command::run(module, &request, common, submission, started)?.exit())
+    Ok(own_command::run(module, &request, None, common, submission, started)?.exit())
 }

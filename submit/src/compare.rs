@@ -2,15 +2,19 @@
 
 use crate::cli::{Common, OwnModule, Submission};
 use crate::exit::{Exit, Failure};
-use crate::own_command;
+use crate::own_command::{self, Report};
+use crate::run::Scratch;
+use crate::shadow::ShadowFlags;
 use clap::Args;
+use firesteel_shadow::{ShadowDirectory, ShadowError};
 use serde::Serialize;
+use std::ffi::OsString;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-pub const ABOUT: &str = "Compare two tables: their schemas, partition columns and rows, in any order";
+pub const ABOUT: &str = "Compare the outputs of shadow runs with the real ones, or any two tables: schemas, partition columns and rows, in any order";
 pub const EXIT_CODES: &str = "Exit codes: 0 the same, 1 different, 2 or more not compared.";
 
 /// The flags of a submission that also count for a comparison.
@@ -32,10 +36,11 @@ pub const SUBMISSION_FLAGS: [&str; 13] = [
 
 #[derive(Debug, Args, Serialize)]
 pub struct CompareFlags {
-    /// A path, or the name of a table
+    /// The directory of shadow runs; or a table, by its path or name
+    #[arg(value_name = "DIR | A")]
     pub a: String,
-    /// The table to compare it with
-    pub b: String,
+    /// The table to compare A with
+    pub b: Option<String>,
     /// Columns that identify a row, by which changed rows are paired [default: guessed]
     #[arg(long, value_name = "COLUMN,…", value_delimiter = ',')]
     pub key: Vec<String>,
@@ -81,16 +86,75 @@ pub fn run(
         return Err(Failure::usage(format!("--page: the directory {} does not exist", missing.display())));
     }
 
-    // The tables are named among the arguments too, where the choice of the clouds' logins looks for them.
-    let addresses = [&flags.a, &flags.b].map(|name| firesteel_common::redacted(name).into_owned().into());
-    let module = OwnModule { name: "compare", arguments: addresses.into() };
-    let report = own_command::run(module, flags, common, submission, started)?;
+    let report = match &flags.b {
+        Some(b) => {
+            let module = OwnModule { name: "compare", arguments: addresses([&flags.a, b]) };
+            own_command::run(module, &Request { flags, shadow: None }, None, common, submission, started)?
+        }
+        None => compare_shadow(flags, common, submission, started)?,
+    };
 
     if let Some(path) = &flags.page {
         write_private(path, &report.page)
             .map_err(|error| Failure::usage(format!("cannot write {}: {error}", path.display())))?;
     }
     Ok(report.exit())
+}
+
+/// The tables are named among the arguments too, where the choice of the clouds' logins looks for them.
+fn addresses<'a>(tables: impl IntoIterator<Item = &'a String>) -> Vec<OsString> {
+    tables.into_iter().map(|name| firesteel_common::redacted(name).into_owned().into()).collect()
+}
+
+#[derive(Serialize)]
+struct Request<'a> {
+    #[serde(flatten)]
+    flags: &'a CompareFlags,
+    shadow: Option<ShadowStep<'a>>,
+}
+
+#[derive(Serialize)]
+struct ShadowStep<'a> {
+    directory: &'a Path,
+    exports: &'a Path,
+    is_inside: bool,
+}
+
+/// A table has the same path in the shadow and outside, so no application can read both. A first one, inside, exports the outputs.
+fn compare_shadow(
+    flags: &CompareFlags,
+    mut common: Common,
+    submission: Submission,
+    started: Instant,
+) -> Result<Report, Failure> {
+    let shadow = ShadowDirectory::open(flags.a.as_ref()).map_err(|error| match error {
+        ShadowError::Missing(path) => Failure::usage(format!(
+            "{} is not the directory of a shadow run",
+            path.display()
+        ))
+        .hint(
+            "`firesteel run --shadow DIR job.py` makes one, and `firesteel compare A B` compares two tables",
+        ),
+        other => Failure::usage(other),
+    })?;
+    let unusable = |error: std::io::Error| Failure::usage(format!("cannot use {}: {error}", flags.a));
+    std::fs::create_dir_all(shadow.scratch()).map_err(unusable)?;
+    let exports = Scratch::create_in(&shadow.scratch().join("exports")).map_err(unusable)?;
+
+    // The shadow is on this machine.
+    common.master.get_or_insert_with(|| firesteel_common::local::ALL_CORES.to_owned());
+    let step = |is_inside: bool, common: Common, submission: Submission| {
+        let request = Request {
+            flags,
+            shadow: Some(ShadowStep { directory: shadow.root(), exports: exports.path(), is_inside }),
+        };
+        let module = OwnModule { name: "compare", arguments: Vec::new() };
+        own_command::run(module, &request, Some(exports.path()), common, submission, started)
+    };
+
+    let inside = Submission { shadow: ShadowFlags::reading(shadow.root()), ..submission.clone() };
+    step(true, Common { quiet: true, ..common.clone() }, inside)?;
+    step(false, common, submission)
 }
 
 /// The page shows rows of the tables.

@@ -24,6 +24,7 @@ mod refusal;
 mod run;
 mod security;
 mod settings;
+mod shadow;
 mod spark_commands;
 mod user;
 
@@ -102,6 +103,9 @@ fn code(exit: Exit) -> ExitCode {
 /// Checks everything that can be checked here, before the first packet is sent.
 fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
     let Cli { common, mut submission, command } = cli;
+    if let Some(command) = command.as_ref().filter(|_| submission.shadow.directory.is_some()) {
+        return Err(Failure::usage(format!("--shadow is for a job, and {} is a command", command.name())));
+    }
     match command {
         Some(Command::Completion { shell }) => commands::completion(shell),
         Some(Command::Man) => commands::man(),
@@ -202,6 +206,11 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
         && let Some(parsed) = firesteel_common::sync::parse_script(text)
     {
         parsed.map_err(|error| Failure::usage(format!("{}, {error}", application.resource)))?;
+        if submission.shadow.directory.is_some() {
+            return Err(Failure::usage(
+                "a shadow run refuses statements of syncs, which the masters carry out",
+            ));
+        }
         let format = commands::syncs::format_of(&submission)?;
         return block_on(commands::syncs::run(common, submission, sources, text.clone(), format));
     }
@@ -213,7 +222,8 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
             settings::resolve(&common, &submission, sources, application.kind(), &application.resource)?;
 
         settings.ignored.extend(ignored_flags.iter().cloned());
-        if application.kind().uses_spark_connect() || submission.follows_spark() {
+        let is_shadow_run = submission.shadow.directory.is_some();
+        if application.kind().uses_spark_connect() || submission.follows_spark() || is_shadow_run {
             settings.default_to_local();
         }
         settings.follow_spark_command(&submission, sources)?;
@@ -230,6 +240,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     let key =
         submission.idempotency_key.clone().unwrap_or_else(|| format!("{:032x}", rand::random::<u128>()));
     application.check_mode(settings.spec.deploy_mode)?;
+    let shadow = shadow::ShadowRun::begin(&submission.shadow, &application, local.is_some(), common.quiet)?;
     if submission.is_one_command && local.is_none() {
         if !settings.has_master() {
             return Err(Failure::usage("cluster mode needs a cluster").hint(one_command::FOR_A_CLUSTER));
@@ -270,6 +281,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
         manager,
         authorities,
         application,
+        shadow: shadow.clone(),
         spark_command: submission.spark_command,
         key,
         verbose: common.verbose,
@@ -279,7 +291,10 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     match submission.dry_run {
         true => block_on(run.dry_run()),
         false => {
-            let outcome = block_on(run.run());
+            let mut outcome = block_on(run.run());
+            if let Some(shadow) = shadow {
+                outcome = shadow.conclude(outcome);
+            }
             if tells_exit_code {
                 let exit = outcome.as_ref().unwrap_or_else(|failure| &failure.exit);
                 eprintln!("exit code: {}", exit.code());
@@ -339,7 +354,8 @@ fn read_site(path: &Path) -> Result<Vec<Property>, Failure> {
 /// What is not on the command line.
 fn sources(common: &Common, submission: &Submission) -> Result<Sources, Failure> {
     let mut sources = written_sources(common, submission)?;
-    if submission.is_one_command && common.master.is_none() && sources.find(&MASTER).is_none() {
+    let may_use_cluster = submission.is_one_command && submission.shadow.directory.is_none();
+    if may_use_cluster && common.master.is_none() && sources.find(&MASTER).is_none() {
         sources.defaults.extend(own_cluster::master());
     }
     Ok(sources)

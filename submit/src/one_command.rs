@@ -21,7 +21,7 @@ Commands:
   run      Run a PySpark script, a jar or a file of Spark's SQL
   sql      Run Spark's SQL: -e \"SELECT …\", a file, or a shell
   check    List what would be refused in your jobs, without running them
-  compare  Compare two tables, such as Spark's output and Firesteel's
+  compare  Compare the outputs of `run --shadow DIR` with Spark's, or any two tables
   start    Start a cluster on this machine, with a web UI
   stop     Stop that cluster
   list     List the cluster's applications
@@ -215,7 +215,7 @@ mod tests {
         let line = "firesteel compare usage list --key a,b -c x=1 -c y=2 --master m --num-executors 3";
         let Ok(Request::Compare(cli, flags)) = parsed(line) else { panic!("{:?}", parsed(line)) };
 
-        assert_eq!([flags.a, flags.b, flags.key.join("+")], ["usage", "list", "a+b"]);
+        assert_eq!([flags.a, flags.b.unwrap(), flags.key.join("+")], ["usage", "list", "a+b"]);
         assert_eq!(cli.submission.conf, ["x=1", "y=2"]);
         assert_eq!((cli.common.master.as_deref(), cli.submission.num_executors), (Some("m"), Some(3)));
     }

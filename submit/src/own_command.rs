@@ -6,12 +6,15 @@ use crate::exit::{Exit, Failure};
 use crate::output;
 use serde::{Deserialize, Serialize};
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::time::Instant;
 
 #[derive(Deserialize)]
 pub struct Report {
     /// Whether the tables differ, or something would be refused.
     has_found: bool,
+    /// Whether a part of the answer is missing.
+    is_incomplete: bool,
     text: String,
     json: String,
     pub page: String,
@@ -19,7 +22,11 @@ pub struct Report {
 
 impl Report {
     pub fn exit(&self) -> Exit {
-        if self.has_found { Exit::Found } else { Exit::Success }
+        match self {
+            Self { has_found: true, .. } => Exit::Found,
+            Self { is_incomplete: true, .. } => Exit::Usage,
+            _ => Exit::Success,
+        }
     }
 }
 
@@ -29,10 +36,11 @@ enum Answer {
     Failed { message: String, hint: String },
 }
 
-/// Runs the module and prints its report.
+/// Runs the module and prints its report. The exchange is below `place`, or else a temporary directory.
 pub fn run(
     mut module: OwnModule,
     request: &impl Serialize,
+    place: Option<&Path>,
     common: Common,
     mut submission: Submission,
     started: Instant,
@@ -45,7 +53,8 @@ pub fn run(
     let no_exchange =
         |error: std::io::Error| Failure::usage(format!("cannot use a temporary directory: {error}"));
     let private = std::fs::Permissions::from_mode(0o700);
-    let exchange = tempfile::Builder::new().permissions(private).tempdir().map_err(no_exchange)?;
+    let place = place.map_or_else(std::env::temp_dir, Path::to_owned);
+    let exchange = tempfile::Builder::new().permissions(private).tempdir_in(place).map_err(no_exchange)?;
     let request = serde_json::to_vec(request).map_err(Failure::usage)?;
     std::fs::write(exchange.path().join("request.json"), request).map_err(no_exchange)?;
 

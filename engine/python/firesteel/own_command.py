@@ -28,6 +28,8 @@ class Report:
     text: str
     json: str
     page: str = ""
+    # Whether a part of the answer is missing.
+    is_incomplete: bool = False
 
 
 def serve(module: str) -> None:

@@ -54,7 +54,7 @@ pub struct Cli {
 }
 
 /// What every command takes.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct Common {
     /// Master URL: firesteel://HOST:PORT[,HOST:PORT…], or local[N] to run without a cluster [env: FIRESTEEL_MASTER]
     #[arg(long, global = true, value_name = "URL")]

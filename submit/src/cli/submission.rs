@@ -38,7 +38,7 @@ pub struct OwnModule {
 }
 
 /// What only a submission takes.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct Submission {
     /// The SQL script to run, or a PySpark script or a program and its arguments
     #[arg(value_name = "SCRIPT.sql | SCRIPT.py | PROGRAM", trailing_var_arg = true, num_args = 0..)]
@@ -115,6 +115,8 @@ pub struct Submission {
     /// Say where it would run and with what settings, without submitting it
     #[arg(long, conflicts_with = "detach")]
     pub dry_run: bool,
+    #[command(flatten)]
+    pub shadow: crate::shadow::ShadowFlags,
     /// Kill the application when it has not ended in this time: 90s, 10m, 2h. The master sees to it, also with --detach
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub timeout: Option<Duration>,
@@ -159,7 +161,7 @@ impl Submission {
 }
 
 /// Spark's flags for a JVM or for Hadoop. Most are known only so that they get a better answer than the parser's.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct ForeignFlags {
     /// The main class of a jar [default: Main-Class of its manifest]
     #[arg(long, value_name = "NAME")]

@@ -41,10 +41,10 @@ impl Driver {
     /// what to do from its descriptor.
     pub fn spawn(run: &Run, stdin: Stdio, capture_stdout: bool) -> Result<Self, Failure> {
         let engine = engine()?;
-        let scratch = scratch()?;
+        let scratch = scratch(run)?;
         let (read, write) =
             io::pipe().map_err(|error| local("cannot create a pipe for the driver", &error))?;
-        let mut command = Command::new(&engine);
+        let mut command = engine_command(run, &engine, read.as_raw_fd())?;
         command
             .args(["driver", "--launch-fd", &read.as_raw_fd().to_string()])
             // For people who run `ps`.
@@ -59,7 +59,7 @@ impl Driver {
 
     /// Starts a program, which has to know its application from the beginning. It writes where we do.
     pub fn spawn_program(run: &Run, submitted: &SubmitApplicationResponse) -> Result<Self, Failure> {
-        let scratch = scratch()?;
+        let scratch = scratch(run)?;
         let Work::Program { program, files, .. } = &run.application.work else {
             return Err(Failure::usage(format!("{} is no program", run.application.resource)));
         };
@@ -123,7 +123,7 @@ impl Driver {
     ) -> Result<Self, Failure> {
         let document = anonymous_file(&serde_json::to_vec(launch).map_err(indescribable)?)
             .map_err(|error| local("cannot hold the launch document", &error))?;
-        let mut command = Command::new(engine()?);
+        let mut command = engine_command(run, &engine()?, document.as_raw_fd())?;
         command
             .args(["python", "--launch-fd", &document.as_raw_fd().to_string(), "--"])
             .arg(crate::display::one_line(run.application.file_name()));
@@ -250,6 +250,14 @@ impl Driver {
     }
 }
 
+/// The engine, to which the caller adds the arguments.
+fn engine_command(run: &Run, engine: &Path, launch_fd: i32) -> Result<Command, Failure> {
+    match &run.shadow {
+        Some(shadow) => shadow.command(engine, launch_fd).map(Command::from),
+        None => Ok(Command::new(engine)),
+    }
+}
+
 /// Starts `command` with `inherited` left open in it. Must be called on the main thread, as the death signal follows the
 /// thread.
 fn start(mut command: Command, inherited: &impl AsRawFd, shares_terminal: bool) -> io::Result<TiedChild> {
@@ -270,8 +278,13 @@ fn start(mut command: Command, inherited: &impl AsRawFd, shares_terminal: bool) 
     TiedChild::spawn(&mut command)
 }
 
-fn scratch() -> Result<Scratch, Failure> {
-    Scratch::create().map_err(|error| local("cannot create a directory for the driver", &error))
+fn scratch(run: &Run) -> Result<Scratch, Failure> {
+    // A shadow run and `submit` see the same files only in the shadow's directory.
+    let in_shadow =
+        run.shadow.as_ref().map(|shadow| Scratch::create_in(&shadow.directory.scratch().join("driver")));
+    in_shadow
+        .unwrap_or_else(Scratch::create)
+        .map_err(|error| local("cannot create a directory for the driver", &error))
 }
 
 fn conf(run: &Run, submitted: &SubmitApplicationResponse) -> BTreeMap<String, String> {

@@ -15,6 +15,7 @@ mod submission;
 
 pub use cloud_logins::{Use, add_aws};
 pub use driver::engine;
+pub use scratch::Scratch;
 
 use crate::application::Application;
 use crate::display;
@@ -23,6 +24,7 @@ use crate::keys;
 use crate::master::{Cluster, RequestError, Sight, client as client_of};
 use crate::output::Reporter;
 use crate::settings::Settings;
+use crate::shadow::ShadowRun;
 use crate::spark_commands::SparkCommand;
 use crate::user;
 use driver::Driver;
@@ -33,6 +35,7 @@ use firesteel_proto::v1::{
 };
 use local::LocalApplication;
 use std::io;
+use std::rc::Rc;
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
@@ -52,6 +55,7 @@ pub struct Run {
     /// Of a cluster with security.
     pub authorities: Option<Authorities>,
     pub application: Application,
+    pub shadow: Option<Rc<ShadowRun>>,
     pub spark_command: Option<SparkCommand>,
     /// Names this submission to the masters, however often it is said.
     pub key: String,

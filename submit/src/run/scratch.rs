@@ -22,7 +22,7 @@ impl Scratch {
         Self::create_in(&std::env::temp_dir().join(format!("firesteel-submit-{uid}")))
     }
 
-    fn create_in(base: &Path) -> io::Result<Self> {
+    pub fn create_in(base: &Path) -> io::Result<Self> {
         loop {
             // The last submit that ends removes the base, so it may be gone at any step.
             let path = base.join(format!("{:016x}", rand::random::<u64>()));

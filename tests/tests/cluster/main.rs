@@ -69,6 +69,7 @@ mod rows;
 mod safe_writes;
 mod said;
 mod security;
+mod shadow;
 mod spark_commands;
 mod sql;
 mod staged;

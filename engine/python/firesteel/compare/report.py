@@ -1,4 +1,4 @@
-"""A comparison as text for a terminal, as a page and as JSON. Pure. Text and page show the same sections."""
+"""A comparison, or all of a shadow, as text for a terminal, as a page and as JSON. Pure. Text and page show the same sections."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import os
 import unicodedata
 from dataclasses import dataclass, field
 
-from firesteel.compare.results import ChangedColumn, Comparison, TableSummary, UnmatchedRows
+from firesteel.compare.results import ChangedColumn, Comparison, JobResult, ShadowResult, TableSummary, UnmatchedRows
 from firesteel.terminal import counted, printable
 
 JSON_VERSION = 1
@@ -18,13 +18,21 @@ MAX_CELL_CHARACTERS = 40
 MAX_TABLE_WIDTH = 120
 # Of a guessed key, which may be most of a row.
 MAX_KEY_COLUMNS_SHOWN = 4
+MAX_OTHER_FILES_SHOWN = 20
+SHADOW_TITLES = {
+    "same": "The shadow's outputs are the same as the real ones",
+    "different": "The shadow's outputs differ from the real ones",
+    "incomplete": "Not everything could be compared",
+}
 
 STYLE = """
 :root { color-scheme: light dark; --line: #8884; }
 body { font: 15px/1.5 system-ui, sans-serif; max-width: 64rem; margin: 2rem auto; padding: 0 1rem; }
 h1 { font-size: 1.5rem; border-left: .4rem solid #c62828; padding-left: .7rem; }
 h1.same { border-color: #2e7d32; }
-h2 { font-size: 1.05rem; margin: 1.8rem 0 .4rem; }
+h1.incomplete { border-color: #e09b00; }
+h3 { font-size: .95rem; margin: 1.2rem 0 .3rem; }
+h2 { overflow-wrap: anywhere; font-size: 1.05rem; margin: 1.8rem 0 .4rem; }
 p { margin: .3rem 0; }
 .scrolls { overflow-x: auto; }
 table { border-collapse: collapse; margin: .5rem 0; }
@@ -39,6 +47,8 @@ class Section:
     sentences: list[str] = field(default_factory=list)
     # The first row is the header.
     table: list[list[str]] = field(default_factory=list)
+    # Whether it belongs to the section before it.
+    is_detail: bool = False
 
 
 def _cell(value: str | None, start: int = 0) -> str:
@@ -96,10 +106,10 @@ def _summary(comparison: Comparison) -> list[str]:
         sentences.append(f"Changed rows were paired by {', '.join(rows.key)}. Pass --key to choose other columns.")
     if not rows.key and rows.only_in_a.rows and rows.only_in_b.rows:
         sentences.append("Pass --key COLUMN to pair the rows and see which columns differ.")
-    return sentences
+    return sentences + comparison.notes
 
 
-def _sections(comparison: Comparison) -> list[Section]:
+def _table_sections(comparison: Comparison) -> list[Section]:
     sides = [("A", comparison.a), ("B", comparison.b)]
     tables = [[side, table.name, _read_as(table), f"{table.rows:,}"] for side, table in sides]
     title = "The tables are the same" if comparison.verdict == "same" else "The tables differ"
@@ -115,12 +125,70 @@ def _sections(comparison: Comparison) -> list[Section]:
     return sections
 
 
+def _job_row(job: JobResult) -> list[str]:
+    cpu = "" if job.cpu_ms is None else f"{job.cpu_ms / 1000:,.1f} s"
+    memory = "" if job.peak_memory_bytes is None else f"{job.peak_memory_bytes / 2**20:,.0f} MiB"
+    return [job.name, job.verdict, cpu, memory]
+
+
+def _job_sentences(job: JobResult) -> list[str]:
+    sentences = [f"The shadow run has refused {what}." for what in job.refusals]
+    if job.exit_code != 0:
+        end = "was killed" if job.exit_code is None else f"ended with exit code {job.exit_code}"
+        sentences.append(f"It {end}, so its outputs were not compared.")
+    return sentences + [f"Its input {path} has changed since the shadow run." for path in job.changed_inputs]
+
+
+def _shadow_sections(found: ShadowResult) -> list[Section]:
+    jobs = [["job", "verdict", "CPU time", "peak memory"], *map(_job_row, found.jobs)]
+    sections = [Section(SHADOW_TITLES[found.verdict], table=jobs)]
+
+    outputs = [
+        [o.name, o.verdict, f"{o.comparison.b.rows:,}" if o.comparison else "", o.source_line or o.job]
+        for o in found.outputs
+    ]
+    if outputs:
+        sections.append(Section("Outputs", table=[["output", "verdict", "rows", "written by"], *outputs]))
+    else:
+        sections[0].sentences.append("No job has written an output.")
+    sections += [Section(f"{job.name}: {job.verdict}", told) for job in found.jobs if (told := _job_sentences(job))]
+
+    for output in found.outputs:
+        title = f"{output.name}: {output.verdict}"
+        if output.reason:
+            sections.append(Section(title, [output.reason[0].upper() + output.reason[1:]]))
+        elif (compared := output.comparison) and (output.verdict != "same" or compared.not_compared or compared.notes):
+            sentences = [f"A is the real output, with {counted(compared.a.rows, 'row')}. B is the shadow's."] * (
+                output.verdict != "same"
+            )
+            sentences += _summary(compared)
+            if 0 < compared.rows.only_in_b.duplicates == compared.rows.only_in_b.rows:
+                sentences.append(
+                    "A job that appends has to run in the shadow before Spark runs it, or its rows are there twice."
+                )
+            details = [dataclasses.replace(section, is_detail=True) for section in _table_sections(compared)[1:]]
+            sections += [Section(title, sentences), *details]
+
+    if found.other_files:
+        files = [[file.path, file.state] for file in found.other_files[:MAX_OTHER_FILES_SHOWN]]
+        more = len(found.other_files) - len(files)
+        sentences = [f"And {more:,} more."] * (more > 0) + ["They are no tables, and do not count for the verdict."]
+        sections.append(
+            Section("Other files that the jobs have written", sentences, [["file", "beside the real one"], *files])
+        )
+    return sections
+
+
+def _sections(found: Comparison | ShadowResult) -> list[Section]:
+    return _table_sections(found) if isinstance(found, Comparison) else _shadow_sections(found)
+
+
 def _aligned(table: list[list[str]]) -> list[str]:
     widths = [max(map(len, column)) for column in zip(*table, strict=True)]
     return ["  ".join(map(str.ljust, row, widths)).rstrip() for row in table]
 
 
-def as_text(comparison: Comparison) -> str:
+def as_text(comparison: Comparison | ShadowResult) -> str:
     paragraphs = []
     for section in _sections(comparison):
         table = [[printable(cell) for cell in row] for row in section.table]
@@ -129,18 +197,19 @@ def as_text(comparison: Comparison) -> str:
             lines = _aligned([list(column) for column in zip(*table, strict=True)])
 
         body = [f"  {line}" for line in [*lines, *map(printable, section.sentences)]]
-        paragraphs.append("\n".join([printable(section.title), *body]))
+        indent = "  " * section.is_detail
+        paragraphs.append("\n".join(indent + line for line in [printable(section.title), *body]))
     return "\n\n".join(paragraphs) + "\n"
 
 
-def as_page(comparison: Comparison) -> str:
+def as_page(comparison: Comparison | ShadowResult) -> str:
     def element(tag: str, text: str) -> str:
         return f"<{tag}>{html.escape(printable(text))}</{tag}>"
 
     parts = []
     for number, section in enumerate(_sections(comparison)):
-        first_title = f'<h1 class="{comparison.verdict}">{section.title}</h1>'
-        parts.append(element("h2", section.title) if number else first_title)
+        first_title = f'<h1 class="{comparison.verdict}">{html.escape(section.title)}</h1>'
+        parts.append(element("h3" if section.is_detail else "h2", section.title) if number else first_title)
 
         rows = [
             "".join(element("td" if index else "th", cell) for cell in row) for index, row in enumerate(section.table)
@@ -149,15 +218,18 @@ def as_page(comparison: Comparison) -> str:
             parts.append(f'<div class="scrolls"><table>{"".join(f"<tr>{row}</tr>" for row in rows)}</table></div>')
         parts += [element("p", sentence) for sentence in section.sentences]
 
+    subject = f"{comparison.a.name} and {comparison.b.name}" if isinstance(comparison, Comparison) else "shadow runs"
     head = [
         '<meta charset="utf-8"><meta name="viewport" content="width=device-width">',
         """<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">""",
-        element("title", f"{comparison.verdict}: {comparison.a.name} and {comparison.b.name}"),
+        element("title", f"{comparison.verdict}: {subject}"),
         f"<style>{STYLE}</style>",
     ]
     return "\n".join(['<!doctype html><html lang="en">', *head, "<main>", *parts, "</main></html>\n"])
 
 
-def as_json(comparison: Comparison) -> str:
-    entry = {"verdict": comparison.verdict, **dataclasses.asdict(comparison)}
-    return json.dumps({"version": JSON_VERSION, "verdict": comparison.verdict, "comparisons": [entry]}, indent=2) + "\n"
+def as_json(found: Comparison | ShadowResult) -> str:
+    fields = dataclasses.asdict(found)
+    if isinstance(found, Comparison):
+        fields = {"comparisons": [{"verdict": found.verdict, **fields}]}
+    return json.dumps({"version": JSON_VERSION, "verdict": found.verdict, **fields}, indent=2) + "\n"

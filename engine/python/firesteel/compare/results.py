@@ -72,8 +72,57 @@ class Comparison:
     schema: list[str]
     not_compared: list[SkippedColumn]
     rows: RowDifferences
+    # What else a reader has to know.
+    notes: list[str] = field(default_factory=list)
 
     @property
     def verdict(self) -> str:
         unequal = self.rows.changed + self.rows.only_in_a.rows + self.rows.only_in_b.rows
         return "different" if self.schema or unequal else "same"
+
+
+@dataclass
+class OutputResult:
+    """One output of a shadow."""
+
+    name: str
+    # Empty for a file that a job's own code has written.
+    job: str
+    source_line: str
+    verdict: str = "not compared"
+    # Why there is no comparison.
+    reason: str = ""
+    comparison: Comparison | None = None
+
+
+@dataclass
+class JobResult:
+    name: str
+    verdict: str
+    exit_code: int | None
+    cpu_ms: int | None
+    peak_memory_bytes: int | None
+    refusals: list[str]
+    changed_inputs: list[str]
+
+
+@dataclass
+class OtherFile:
+    path: str
+    state: str
+
+
+@dataclass
+class ShadowResult:
+    jobs: list[JobResult] = field(default_factory=list)
+    outputs: list[OutputResult] = field(default_factory=list)
+    # They are no tables, and do not count for the verdict.
+    other_files: list[OtherFile] = field(default_factory=list)
+
+    @property
+    def verdict(self) -> str:
+        verdicts = {output.verdict for output in self.outputs}
+        if "different" in verdicts:
+            return "different"
+        is_whole = verdicts == {"same"} and all(job.verdict in ("same", "no output") for job in self.jobs)
+        return "same" if is_whole else "incomplete"

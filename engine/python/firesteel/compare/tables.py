@@ -30,6 +30,8 @@ EXTENSIONS = {
     "ndjson": "json",
     "txt": "text",
 }
+# As `saveAsTextFile` names its files.
+RDD_PART = re.compile(r"part-[0-9]+(\.gz|\.bz2)?$")
 SEPARATORS = ",;\t|"
 # A lenient reader drops what it cannot parse, and with it the differences there.
 STRICT_OPTIONS = {
@@ -57,6 +59,11 @@ class Table:
     partition_columns: list[str] | None
 
 
+def exists(spark: SparkSession, name: str) -> bool:
+    path = spark._jvm.org.apache.hadoop.fs.Path(name)
+    return bool(path.getFileSystem(spark._jsc.hadoopConfiguration()).exists(path))
+
+
 def locate(spark: SparkSession, name: str, format_name: str | None) -> Location:
     path = spark._jvm.org.apache.hadoop.fs.Path(name)
     files = path.getFileSystem(spark._jsc.hadoopConfiguration())
@@ -74,7 +81,7 @@ def locate(spark: SparkSession, name: str, format_name: str | None) -> Location:
 
     file, partition_columns = first
     extensions = (EXTENSIONS.get(part) for part in reversed(file.getName().lower().split(".")[1:]))
-    format_name = format_name or next(filter(None, extensions), None)
+    format_name = format_name or next(filter(None, extensions), "text" if RDD_PART.match(file.getName()) else None)
     if format_name is None:
         raise CommandError(f"the name of {file} does not tell its format", "name it, as in --format parquet")
     return Location(name, format_name, partition_columns, str(file))
@@ -128,13 +135,15 @@ def open_tables(spark: SparkSession, locations: list[Location], options: dict[st
     given = {"sep" if name.lower() == "delimiter" else name.lower() for name in options}
     guessed = {name: value for name, value in guessed.items() if name not in given}
 
-    tables = [_open(spark, place, {**guessed, **options} if place.format == "csv" else options) for place in locations]
+    tables = [
+        open_table(spark, place, {**guessed, **options} if place.format == "csv" else options) for place in locations
+    ]
     if len(csv_files) == 2:
-        _find_floats(tables)
+        find_floats(tables)
     return tables
 
 
-def _open(spark: SparkSession, location: Location, options: dict[str, str]) -> Table:
+def open_table(spark: SparkSession, location: Location, options: dict[str, str]) -> Table:
     summary = TableSummary(location.name, location.format or "no data files", options)
     if location.format is None:
         return Table(summary, None, None)
@@ -154,16 +163,16 @@ def _open(spark: SparkSession, location: Location, options: dict[str, str]) -> T
     return Table(summary, frame, partition_columns)
 
 
-def _find_floats(tables: list[Table]) -> None:
+def find_floats(tables: list[Table]) -> None:
     """CSV is compared as text, because inferred types would make 007 and 7 equal. Only floats get their type, for the tolerance.
 
     A column of decimals looks the same, but has one number of digits behind the point.
     """
     frames = [table.frame for table in tables if table.frame is not None]
-    names = frames[0].columns
-    if names != frames[1].columns:
+    if len(frames) < 2 or frames[0].columns != frames[1].columns:
         return
 
+    names = frames[0].columns
     aliases = [f"c{index}" for index in range(len(names))]
     frames = [frame.toDF(*aliases) for frame in frames]
     texts = [alias for alias in aliases if all(dict(frame.dtypes)[alias] == "string" for frame in frames)]

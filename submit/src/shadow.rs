@@ -1,0 +1,241 @@
+//! `--shadow DIR`: a run that changes nothing outside of DIR. The supervisor and the engine enforce it; this starts them, and reports.
+
+use crate::application::{Application, Work};
+use crate::display::plural;
+use crate::exit::{self, Exit, Failure};
+use clap::Args;
+use firesteel_shadow::{AllowedHost, Event, Orders, OutputKind, SUPERVISOR_FLAG, ShadowDirectory, now_ms};
+use rustix::fs::{FlockOperation, flock};
+use std::collections::BTreeSet;
+use std::fs::{self, DirBuilder, File};
+use std::net::ToSocketAddrs;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::rc::Rc;
+
+const OUTPUTS_SHOWN: usize = 10;
+const NEEDS: &str =
+    "it needs Linux 5.14 or later, and either root or user namespaces; containers need --privileged";
+
+#[derive(Debug, Clone, Default, Args)]
+pub struct ShadowFlags {
+    /// Read the real inputs, but change nothing outside of this directory; `firesteel compare DIR` then compares the outputs
+    #[arg(id = "shadow", long = "shadow", value_name = "DIR", conflicts_with = "dry_run")]
+    pub directory: Option<PathBuf>,
+    /// In a shadow run, a server that the job's own code may reach, and may change; may be repeated
+    #[arg(long, value_name = "HOST:PORT", requires = "shadow")]
+    allow_host: Vec<String>,
+    /// In a shadow run, a directory of another user or group below which the job writes; may be repeated
+    #[arg(long, value_name = "DIR", requires = "shadow")]
+    shared_dir: Vec<PathBuf>,
+    /// `firesteel compare` reads the shadow, and is none of its jobs.
+    #[arg(skip)]
+    is_reader: bool,
+}
+
+impl ShadowFlags {
+    pub fn reading(directory: &Path) -> Self {
+        Self { directory: Some(directory.to_owned()), is_reader: true, ..Self::default() }
+    }
+}
+
+#[derive(Debug)]
+pub struct ShadowRun {
+    pub directory: ShadowDirectory,
+    flags: ShadowFlags,
+    orders: Orders,
+    /// The number of events in the manifest before this run's.
+    earlier_events: usize,
+    quiet: bool,
+    /// Two sets of overlay mounts must not share their upper layer.
+    _lock: File,
+}
+
+impl ShadowRun {
+    /// `None` without `--shadow`. Waits for another run of the same shadow.
+    pub fn begin(
+        flags: &ShadowFlags,
+        application: &Application,
+        is_local: bool,
+        quiet: bool,
+    ) -> Result<Option<Rc<Self>>, Failure> {
+        let Some(path) = &flags.directory else { return Ok(None) };
+        check_enforceable(application, is_local)?;
+
+        let unusable =
+            |error: std::io::Error| Failure::usage(format!("cannot use {}: {error}", path.display()));
+        let canonical = |shared: &PathBuf| {
+            shared
+                .canonicalize()
+                .map_err(|error| Failure::usage(format!("--shared-dir {}: {error}", shared.display())))
+        };
+        let shared_directories = flags.shared_dir.iter().map(canonical).collect::<Result<_, _>>()?;
+        let allowed_hosts =
+            flags.allow_host.iter().map(|host| allowed_host(host)).collect::<Result<_, _>>()?;
+
+        let directory = ShadowDirectory::open_or_create(path).map_err(Failure::usage)?;
+        if std::env::current_dir().is_ok_and(|current| current.starts_with(directory.root())) {
+            return Err(Failure::usage("the working directory is in the shadow's")
+                .hint("name another directory with --shadow"));
+        }
+        let lock = File::open(directory.lock_file()).map_err(unusable)?;
+        if flock(&lock, FlockOperation::NonBlockingLockExclusive).is_err() {
+            exit::note(&format!("waiting for another run in {}", path.display()));
+            flock(&lock, FlockOperation::LockExclusive).map_err(|error| unusable(error.into()))?;
+        }
+        DirBuilder::new().recursive(true).mode(0o700).create(directory.scratch()).map_err(unusable)?;
+        let _ = fs::remove_file(directory.failure_file());
+
+        let earlier_events = directory.events().map_err(Failure::usage)?.len();
+        let job = if flags.is_reader { String::new() } else { application.resource.clone() };
+        directory.note(&Event::Started { job, time_ms: now_ms() }).map_err(Failure::usage)?;
+
+        let orders = Orders {
+            directory: directory.root().to_owned(),
+            shared_directories,
+            allowed_hosts,
+            launch_fd: None,
+        };
+        Ok(Some(Rc::new(Self {
+            directory,
+            flags: flags.clone(),
+            orders,
+            earlier_events,
+            quiet,
+            _lock: lock,
+        })))
+    }
+
+    /// The engine under its supervisor.
+    pub fn command(&self, engine: &Path, launch_fd: i32) -> Result<Command, Failure> {
+        let supervisor = engine.with_file_name("firesteel-supervisor");
+        if !supervisor.is_file() {
+            return Err(Failure::usage(format!("a shadow run needs {}", supervisor.display()))
+                .hint("install it beside the engine"));
+        }
+        let orders = serde_json::to_string(&Orders { launch_fd: Some(launch_fd), ..self.orders.clone() });
+
+        let mut command = Command::new(supervisor);
+        command.arg(SUPERVISOR_FLAG).arg(orders.map_err(Failure::usage)?);
+        command.arg(engine).arg("--shadow").arg(self.directory.root());
+        Ok(command)
+    }
+
+    /// Says what was diverted and refused. A run with a refusal has failed, also if the job has caught the error.
+    pub fn conclude(&self, outcome: Result<Exit, Failure>) -> Result<Exit, Failure> {
+        if let Ok(why) = fs::read_to_string(self.directory.failure_file()) {
+            return Err(Failure::usage(format!(
+                "a shadow run cannot be enforced here, so the job has not run: {why}"
+            ))
+            .hint(NEEDS));
+        }
+        if self.flags.is_reader {
+            return outcome;
+        }
+
+        let events = self.directory.events().map_err(Failure::usage)?;
+        let mut outputs = BTreeSet::new();
+        let mut refusals = BTreeSet::new();
+        for event in events.into_iter().skip(self.earlier_events) {
+            match event {
+                Event::Wrote { output, .. } if output.kind != OutputKind::Checkpoint => {
+                    outputs.insert(output.table.unwrap_or(output.location))
+                }
+                Event::Refused { what } => refusals.insert(what),
+                _ => false,
+            };
+        }
+        if !self.quiet {
+            self.report(&outputs, outcome.is_ok() && refusals.is_empty());
+        }
+
+        if outcome.is_err()
+            && let Some(shared) = outputs.iter().find_map(|output| self.unprepared(output.as_ref()))
+        {
+            exit::warn(
+                &format!(
+                    "{} belongs to another user or group, so the shadow could not divert writes below it",
+                    shared.display()
+                ),
+                &format!("run the job in a new shadow, with --shared-dir {}", shared.display()),
+            );
+        }
+        if refusals.is_empty() {
+            return outcome;
+        }
+
+        let listed: String =
+            refusals.iter().map(|what| format!("\n- {}", crate::display::one_line(what))).collect();
+        let exit = outcome.map_or_else(
+            |failure| {
+                failure.report();
+                failure.exit
+            },
+            |_| Exit::ApplicationFailed,
+        );
+        let hint = match refusals.iter().any(|what| what.contains("connection")) {
+            true => "--allow-host HOST:PORT lets the job's own code reach a server, which it can then change",
+            false => "",
+        };
+        Err(Failure::new(exit, format!("the shadow run has refused:{listed}")).hint(hint))
+    }
+
+    fn report(&self, outputs: &BTreeSet<String>, has_succeeded: bool) {
+        let shown = self.flags.directory.as_deref().unwrap_or(self.directory.root()).display();
+        exit::note(&format!("shadow run: {} diverted to {shown}", plural(outputs.len() as u64, "output")));
+        for output in outputs.iter().take(OUTPUTS_SHOWN) {
+            exit::note(&format!("- {output}"));
+        }
+        if outputs.len() > OUTPUTS_SHOWN {
+            exit::note(&format!("- and {} more", outputs.len() - OUTPUTS_SHOWN));
+        }
+        if has_succeeded && !outputs.is_empty() {
+            exit::note(&format!("when Spark has run the same job: firesteel compare {shown}"));
+        }
+    }
+
+    /// The output's own directory or the nearest above it, if the kernel could not copy that or one above it into the shadow.
+    fn unprepared<'a>(&self, output: &'a Path) -> Option<&'a Path> {
+        let own = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
+        let is_unprepared = |above: &Path| {
+            let in_shadow = self.directory.disk().join(above.strip_prefix("/").unwrap_or(above));
+            fs::metadata(above).is_ok_and(|real| (real.uid(), real.gid()) != own) && !in_shadow.exists()
+        };
+        // Each directory of the root has a mount of its own.
+        let mut on_the_way = output.ancestors().filter(|above| above.components().count() > 2);
+        let is_hindered = own.0 != 0 && output.is_absolute() && on_the_way.any(is_unprepared);
+        output.ancestors().find(|above| is_hindered && above.is_dir())
+    }
+}
+
+fn check_enforceable(application: &Application, is_local: bool) -> Result<(), Failure> {
+    if !cfg!(target_os = "linux") {
+        return Err(Failure::usage("a shadow run cannot be enforced on this system").hint(NEEDS));
+    }
+    if !is_local {
+        return Err(Failure::usage("a shadow run works only in local mode, and a cluster is named")
+            .hint("add --master 'local[*]'; large jobs spill to disk"));
+    }
+    match &application.work {
+        Work::Program { program, .. } if program.pyspark.is_none() => Err(Failure::usage(
+            "a shadow run is for PySpark, jars and SQL: a program is its own engine, so its writes cannot be diverted",
+        )),
+        _ => Ok(()),
+    }
+}
+
+fn allowed_host(text: &str) -> Result<AllowedHost, Failure> {
+    let wrong = |why: &dyn std::fmt::Display| {
+        Failure::usage(format!("--allow-host {text}: {why}")).hint("write it as in vault.example.com:443")
+    };
+    let addresses = Vec::from_iter(text.to_socket_addrs().map_err(|error| wrong(&error))?);
+    let (Some((name, _)), Some(first)) = (text.rsplit_once(':'), addresses.first()) else {
+        return Err(wrong(&"it has no address"));
+    };
+    Ok(AllowedHost {
+        name: name.to_lowercase(),
+        port: first.port(),
+        addresses: addresses.iter().map(|address| address.ip()).collect(),
+    })
+}

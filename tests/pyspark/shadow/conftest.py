@@ -1,0 +1,107 @@
+"""Runs jobs through the command `firesteel`, which is SUBMIT under another name."""
+
+import json
+import os
+import subprocess
+import sys
+import textwrap
+from pathlib import Path
+
+import pytest
+
+PRELUDE = """\
+import os, sys, threading
+from pyspark.sql import SparkSession, functions as F
+spark = SparkSession.builder.getOrCreate()
+sql = spark.sql
+def rows(frame): print(sorted(map(tuple, (sql(frame) if isinstance(frame, str) else frame).collect()), key=str))
+def numbers(start, end): return spark.range(start, end).select("id", (F.col("id") % 2).cast("int").alias("k"))
+
+# With HALFWAY set, a write of these rows stops in a task, and the job says so.
+def stalling(frame):
+    if "HALFWAY" not in os.environ: return frame
+    def wait(value):
+        open(signal, "w").write("x")
+        threading.Event().wait()
+    signal = os.path.abspath("halfway")
+    os.mkfifo(signal)
+    threading.Thread(target=lambda: (open(signal).read(), print("halfway")), daemon=True).start()
+    return frame.filter(F.udf(wait, "boolean")(frame.columns[0]))
+"""
+
+
+class Team:
+    """A working directory, and beside it the shadows."""
+
+    def __init__(self, home):
+        self.home = home
+        self.work = home / "work"
+        self.work.mkdir()
+        self.flags = os.environ.get("STORE_FLAGS", "").split()
+        (home / "firesteel").symlink_to(os.environ["SUBMIT"])
+        kept = {name: value for name, value in os.environ.items() if name.startswith(("AWS_", "DATABASE_"))}
+        path = f"{Path(sys.executable).parent}:/usr/bin:/bin"
+        self.variables = {**kept, "PATH": path, "HOME": str(home), "TZ": "UTC", "AWS_EC2_METADATA_DISABLED": "true"}
+
+    def line(self, code, *flags, name="job.py"):
+        (self.home / name).write_text(PRELUDE + textwrap.dedent(code))
+        return ["run", *flags, *self.flags, f"../{name}"]
+
+    def command(self, *words):
+        line = [self.home / "firesteel", *words]
+        return subprocess.run(line, cwd=self.work, env=self.variables, capture_output=True, text=True, check=False)
+
+    def run(self, code, *flags, name="job.py"):
+        done = self.command(*self.line(code, *flags, name=name))
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    def shadow(self, code, *flags, name="job.py"):
+        return self.run(code, "--shadow=../shadow", *flags, name=name)
+
+    def refusals(self, code, *flags):
+        """Of a job that catches its errors, in a shadow of its own."""
+        done = self.command(*self.line(code + '\n        print("end")', "--shadow=../refusing", *flags))
+        assert done.stdout == "end\n", done.stdout + done.stderr
+        assert done.returncode == 1 and "the shadow run has refused:" in done.stderr, done.stderr
+        return done.stderr.partition("the shadow run has refused:")[2]
+
+    def kill_halfway(self, code):
+        line = [self.home / "firesteel", *self.line(code, "--shadow=../killed")]
+        variables = {**self.variables, "HALFWAY": "1"}
+        with subprocess.Popen(line, cwd=self.work, env=variables, stdout=subprocess.PIPE) as job:
+            assert b"halfway\n" in iter(job.stdout.readline, b"")
+            job.kill()
+            # Its end says that no process of the job is left.
+            job.stdout.read()
+
+    def compare(self, *flags):
+        done = self.command("compare", "../shadow", "-o", "json", *flags, *self.flags)
+        assert done.stdout, done.stderr
+        report = json.loads(done.stdout)
+        assert done.returncode == {"same": 0, "different": 1, "incomplete": 2}[report["verdict"]]
+        return report
+
+    def files(self):
+        """All that is known of the disk, and of MinIO's."""
+        roots = [self.work, *map(Path, filter(None, [os.environ.get("BUCKET_DIRECTORY")]))]
+        paths = [path for root in roots for path in root.rglob("*")]
+        return {path: path.is_file() and (path.read_bytes(), path.stat().st_ctime_ns) for path in paths}
+
+    def prove(self, code, outputs, state=lambda: None):
+        """The job changes nothing, also if it is killed; it prints what a real run prints; and `compare` agrees."""
+        before = (self.files(), state())
+        self.kill_halfway(code)
+        printed = self.shadow(code)
+        assert (self.files(), state()) == before
+
+        assert printed == self.run(code)
+        report = self.compare()
+        unequal = [output for output in report["outputs"] if output["verdict"] != "same"]
+        assert report["verdict"] == "same", (report["jobs"], unequal)
+        assert sorted(output["name"].rpartition("/")[2] for output in report["outputs"]) == sorted(outputs)
+
+
+@pytest.fixture
+def team(tmp_path):
+    return Team(tmp_path)

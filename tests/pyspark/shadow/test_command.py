@@ -1,0 +1,116 @@
+"""What holds a job's own code, and what `firesteel compare DIR` says."""
+
+import socket
+
+import pytest
+
+
+@pytest.fixture
+def server():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        yield listener
+
+
+def was_reached(listener):
+    listener.setblocking(False)
+    try:
+        listener.accept()
+    except BlockingIOError:
+        return False
+    return True
+
+
+def test_files_of_scripts_functions_and_subprocesses(team):
+    for name in ("notes", "doomed"):
+        (team.work / name).write_text("real\n")
+    job = """
+        import subprocess
+        here = os.getcwd()
+        open("notes", "a").write("script ")
+        numbers(0, 1).foreach(lambda row: open(here + "/notes", "a").write("task "))
+        subprocess.run("rm doomed; chmod 600 notes; echo shell >> notes", shell=True, check=True)
+        numbers(0, 3).toPandas().to_csv("report.csv")
+        print(open("notes").read(), os.path.exists("doomed"))
+        stalling(numbers(0, 1)).write.parquet("last")
+    """
+    team.prove(job, ["last", "report.csv"])
+
+
+def test_own_code_reaches_no_server_and_each_attempt_is_reported(team, server):
+    port = server.getsockname()[1]
+    with socket.socket(socket.AF_UNIX) as local:
+        local.bind(str(team.work / "db.sock"))
+        local.listen()
+        refusals = team.refusals(f"""
+        import socket, subprocess
+        def attempt(address, family=socket.AF_INET):
+            try:
+                socket.socket(family).connect(address)
+            except OSError:
+                return
+            raise SystemExit("reached")
+        attempt(("127.0.0.1", {port}))
+        attempt("db.sock", socket.AF_UNIX)
+        numbers(0, 1).foreach(lambda row: attempt(("127.0.0.2", {port})))
+        subprocess.run(["bash", "-c", "echo > /dev/tcp/127.0.0.3/{port}"], capture_output=True)
+        attempt(("hooks.invalid", 443))
+
+        own = socket.create_server(("127.0.0.1", 0))
+        socket.create_connection(own.getsockname())
+        """)
+        assert not was_reached(server) and not was_reached(local)
+
+    peers = [line.rpartition(" ")[2] for line in refusals.splitlines() if line.lstrip().startswith("- ")]
+    assert peers == [f"{team.work}/db.sock", *(f"127.0.0.{n}:{port}" for n in (1, 2, 3)), "hooks.invalid"]
+
+
+def test_an_allowed_host_is_reached(team, server):
+    port = server.getsockname()[1]
+    job = f'import socket; socket.create_connection(("127.0.0.1", {port}), 30).sendall(b"hello")'
+    team.shadow(job, f"--allow-host=127.0.0.1:{port}")
+    assert server.accept()[0].recv(5) == b"hello"
+
+
+def test_what_cannot_be_held_does_not_start(team, server):
+    (team.work / "full").mkdir()
+    (team.work / "full/file").touch()
+    master = f"--master=firesteel://127.0.0.1:{server.getsockname()[1]}"
+    for words, answer in [
+        (team.line("", "--shadow=../s", master), "only in local mode"),
+        (team.line("", "--shadow=full"), "has other files"),
+        (["run", "--shadow=../s", "/bin/true"], "a program is its own engine"),
+        (["sql", "--shadow=../s", "-e", "SHOW SYNCS"], "statements of syncs"),
+        (["compare", "full"], "not the directory of a shadow run"),
+    ]:
+        done = team.command(*words)
+        assert done.returncode == 2 and answer in done.stderr, done.stderr
+
+
+def test_one_report_for_a_pipeline(team):
+    first = """
+        varying = {"at": F.current_timestamp(), "token": F.expr("uuid()"), "seeded": F.rand(7)}
+        numbers(0, 6).withColumns(varying).write.mode("overwrite").parquet("stamped")
+        numbers(0, 100).filter("id != " + open("skipped").read()).write.mode("overwrite").parquet("filtered")
+    """
+    second = """
+        ids = F.collect_list("id")
+        groups = spark.read.parquet("stamped").groupBy("k")
+        made = [F.max("at").alias("last"), F.collect_set("id").alias("set"), F.size(ids).alias("size")]
+        groups.agg(*made, F.concat_ws(",", ids).alias("text")).write.mode("overwrite").parquet("groups")
+        numbers(0, 2).write.mode("append").json("appended")
+    """
+    (team.work / "skipped").write_text("1")
+    team.run(first + second)
+    (team.work / "skipped").write_text("2")
+    team.shadow(first, name="first.py")
+    team.shadow(second, name="second.py")
+    team.command(*team.line("numbers(0, 1).write.parquet('never'); 1 / 0", "--shadow=../shadow", name="third.py"))
+
+    report = team.compare("--page=../report.html")
+    assert [job["verdict"] for job in report["jobs"]] == ["different", "different", "failed"]
+    outputs = {output["name"].rpartition("/")[2]: output["comparison"] for output in report["outputs"]}
+    skipped = {name: [column["name"] for column in found["not_compared"]] for name, found in outputs.items()}
+    assert skipped == {"stamped": ["at", "token"], "filtered": [], "groups": ["last", "text"], "appended": []}
+    assert [output["verdict"] for output in report["outputs"]] == ["same", "different", "same", "different"]
+    assert outputs["filtered"]["rows"]["only_in_a"]["examples"] == [{"id": "2", "k": "0"}]
+    assert "or its rows are there twice" in (team.home / "report.html").read_text()

@@ -1,0 +1,139 @@
+//! Shadow runs. The jobs are in `tests/pyspark/shadow`; another user's rights are tried here, with a shell in the engine's place.
+
+use firesteel_tests::cluster::binary;
+use firesteel_tests::databases::{Database, Kind};
+use firesteel_tests::kafka::Broker;
+use firesteel_tests::minio::Minio;
+use firesteel_tests::pyspark::{environment, file, installed, library};
+use firesteel_tests::s3::{self, S3};
+use firesteel_tests::{Share, not_tested, pytest, tools};
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt, chown};
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+
+const NOBODY: u32 = 65534;
+
+fn assert_passes(test_file: &str, share: Share, prepare: impl FnOnce(&mut Command)) {
+    let Some(python) = installed("bin/python") else { return };
+    let mut command = Command::new(python);
+    command.arg(pytest::runner()).env("SUBMIT", binary("submit"));
+    prepare(&mut command);
+    pytest::assert_passes(&mut command, &format!("shadow/{test_file}"), share);
+}
+
+fn python_path(folders: &[std::path::PathBuf]) -> std::ffi::OsString {
+    std::env::join_paths(folders).unwrap()
+}
+
+#[test]
+fn effects_on_a_disk_are_diverted() {
+    assert_passes("test_tables.py", Share::half(), |_| {});
+}
+
+#[test]
+fn user_code_is_held_and_differences_are_reported() {
+    assert_passes("test_command.py", Share::half(), |_| {});
+}
+
+#[test]
+fn servers_stay_unchanged() {
+    for server in Share::of(0, 6).take(["kafka", "minio", "postgres", "hadoop", "mariadb", "catalogs"]) {
+        match server {
+            "kafka" => beside_kafka(),
+            "minio" => beside_minio(),
+            "postgres" => beside_a_database(Kind::Postgres),
+            "hadoop" => beside_hdfs_and_a_metastore(),
+            "mariadb" => beside_a_database(Kind::MariaDb),
+            _ => beside_glue_and_a_rest_catalog(),
+        }
+    }
+}
+
+fn beside_minio() {
+    let Some(minio) = Minio::start() else { return };
+    assert_passes("test_tables.py", Share::ALL, |command| {
+        command.env("STORE_FLAGS", minio.flags().join(" ")).env("BUCKET_DIRECTORY", minio.bucket_directory());
+    });
+}
+
+fn beside_glue_and_a_rest_catalog() {
+    let Some((moto, pyiceberg)) = S3::start().zip(installed("iceberg")) else { return };
+    assert_passes("test_catalogs.py", Share::ALL, |command| {
+        s3::reach(command, &moto.endpoint())
+            .env("PYTHONPATH", python_path(&[pyiceberg, file("iceberg/checks")]));
+    });
+}
+
+fn beside_hdfs_and_a_metastore() {
+    let target = environment().with_file_name("");
+    let Some(_) = tools::find("hadoop", target.join("hadoop/spark")) else { return };
+    assert_passes("test_hadoop.py", Share::ALL, |command| {
+        command.env("CARGO_TARGET_DIR", target).env("PYTHONPATH", file("hadoop"));
+    });
+}
+
+fn beside_a_database(kind: Kind) {
+    let Some(server) = Database::start(kind) else { return };
+    assert_passes("test_databases.py", Share::ALL, |command| {
+        command
+            .envs(server.variables())
+            .env("PYTHONPATH", python_path(&[library("drivers"), file("databases")]));
+    });
+}
+
+fn beside_kafka() {
+    let Some(broker) = Broker::start() else { return };
+    assert_passes("test_kafka.py", Share::ALL, |command| {
+        command.envs(broker.variables());
+    });
+}
+
+/// Returns what the script prints in the shadow of `home`.
+fn in_shadow(home: &Path, shared: &[&Path], script: &str) -> String {
+    let orders = serde_json::json!({
+        "directory": home.join("own/shadow"), "shared_directories": shared, "allowed_hosts": [], "launch_fd": null,
+    });
+    let mut command = Command::new(home.join("supervisor"));
+    command.args(["--shadow", &orders.to_string(), "/bin/sh", "-ec", script]);
+    let output = command.current_dir(home.join("own")).uid(NOBODY).gid(NOBODY).output().unwrap();
+
+    let failure = fs::read_to_string(home.join("own/shadow/scratch/failure")).unwrap_or_default();
+    assert!(output.status.success(), "{failure}{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[test]
+fn an_ordinary_user_writes_to_own_and_shared_directories() {
+    if !rustix::process::geteuid().is_root() {
+        return not_tested("directories of another user in a shadow run: only root can make them");
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let home = directory.path();
+    fs::set_permissions(home, Permissions::from_mode(0o755)).unwrap();
+    fs::copy(binary("firesteel-supervisor"), home.join("supervisor")).unwrap();
+    for (name, owner) in [
+        ("own", NOBODY),
+        ("own/shadow", NOBODY),
+        ("own/shadow/scratch", NOBODY),
+        ("team", 0),
+        ("team/k=1", 0),
+    ] {
+        fs::create_dir(home.join(name)).unwrap();
+        fs::set_permissions(home.join(name), Permissions::from_mode(0o777)).unwrap();
+        chown(home.join(name), Some(owner), Some(owner)).unwrap();
+    }
+    fs::write(home.join("own/shadow/firesteel-shadow"), "1").unwrap();
+    fs::write(home.join("team/k=1/old"), "real\n").unwrap();
+
+    let change = "echo a > new; cat ../team/k=1/old; rm -f ../team/k=1/old; echo b > ../team/k=1/new; id -u";
+    assert_eq!(in_shadow(home, &[&home.join("team")], change), format!("real\n{NOBODY}\n"));
+    assert_eq!(
+        in_shadow(home, &[], "cat new ../team/k=1/*; grep CapEff /proc/self/status"),
+        "a\nb\nCapEff:\t0000000000000000\n"
+    );
+
+    assert!(home.join("team/k=1/old").exists());
+    assert!(!home.join("team/k=1/new").exists() && !home.join("own/new").exists());
+}
