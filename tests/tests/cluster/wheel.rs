@@ -84,37 +84,61 @@ fn assert_runs_without_a_cluster(home: &Home) {
 
 /// A newcomer needs no other command and no master's URL, and meets only Spark's SQL.
 fn assert_one_command_is_enough(home: &Home) {
-    let firesteel = |line: &[&str]| {
-        let ports = ["PORT", "WEBUI_PORT", "RAFT_PORT"].map(|port| (format!("FIRESTEEL_MASTER_{port}"), "0"));
-        Run::of(home.command("env/bin/firesteel").envs(ports).args(line).output().unwrap())
-    };
     let assert_says = |line: &[&str], code: i32, stdout: &str, stderr: &str| {
-        let run = firesteel(line);
+        let run = Run::of(home.command("env/bin/firesteel").args(line).output().unwrap());
         assert!(
             run.code == code && run.stdout.contains(stdout) && run.stderr.contains(stderr),
             "{line:?}: {run:?}"
         );
     };
-    let divide = ["sql", "-e", "SELECT 7 / 2"];
-    std::fs::write(home.path("project/job.py"), script_of_the_readme()).unwrap();
-
-    assert_says(&divide, 0, "3.5", "in local mode");
-    assert_says(&["run", "job.py"], 0, "| north|        400|", "in local mode");
+    assert_says(&["sql", "-e", "SELECT 7 / 2"], 0, "3.5", "in local mode");
+    assert_says(&["sql", "--dialect=firesteel", "-o", "csv", "-e", "SELECT 7 / 2 AS n"], 0, "n\n3\n", "");
     assert_says(&["doctor"], 0, "local mode", "");
-    assert_says(&["list"], 3, "", "`firesteel start`");
     assert_says(&["status"], 0, "PySpark runs on Firesteel", "");
 
-    assert_says(
-        &["start", "--cores=2", "--memory=4g", "--port=0", "--webui-port=0"],
-        0,
-        "firesteel stop",
-        "",
-    );
-    assert_says(&divide, 0, "3.5", "(from firesteel start)");
-    assert_says(&["sql", "--dialect=firesteel", "-o", "csv", "-e", "SELECT 7 / 2 AS n"], 0, "n\n3\n", "");
-    assert_says(&["list"], 0, "SELECT 7 / 2", "(from firesteel start)");
-    assert_says(&["stop"], 0, "stopped master", "");
-    assert_says(&["list"], 3, "", "no cluster is running");
+    follow(home, "tutorial.md");
+    assert_says(&["list"], 3, "", "`firesteel start`");
+
+    // Ours stands in for Spark's.
+    std::os::unix::fs::symlink("submit", home.path("env/bin/spark-submit")).unwrap();
+    follow(home, "moving.md");
+}
+
+/// Saves a page's scripts, and runs its commands. Each has to print the lines below it, in which `…` stands for anything.
+fn follow(home: &Home, page: &str) {
+    let text = std::fs::read_to_string(Path::new(REPOSITORY).join("docs/start").join(page)).unwrap();
+    for block in text.split("```").skip(1).step_by(2) {
+        if let Some(script) = block.strip_prefix("python\n# ") {
+            let (name, code) = script.split_once('\n').unwrap();
+            let path = home.path("project").join(name);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, code).unwrap();
+            continue;
+        }
+
+        // The wheel is installed already.
+        for step in
+            block.split("\n$ ").skip(1).filter(|step| !step.contains("venv") && !step.starts_with("pip"))
+        {
+            let (line, shown) = step.split_once('\n').unwrap_or((step, ""));
+            let line = line
+                .replace("firesteel start", "firesteel start --cores=2 --memory=4g --port=0 --webui-port=0");
+            let ports =
+                ["PORT", "WEBUI_PORT", "RAFT_PORT"].map(|port| (format!("FIRESTEEL_MASTER_{port}"), "0"));
+            let mut shell = home.command("/bin/sh");
+            shell.envs(ports).env("PATH", format!("{}:/usr/bin:/bin", home.path("env/bin").display()));
+            let run = Run::of(shell.args(["-c", &format!("{line} 2>&1")]).output().unwrap());
+
+            assert_eq!(run.code, i32::from(shown.contains("outputs differ")), "{line}: {run:?}");
+            let mut rest = run.stdout.as_str();
+            for part in shown.lines().flat_map(|line| line.split('…')).map(str::trim) {
+                rest = rest
+                    .split_once(part)
+                    .unwrap_or_else(|| panic!("{line} does not print {part}: {run:?}"))
+                    .1;
+            }
+        }
+    }
 }
 
 #[test]
