@@ -217,6 +217,10 @@ fn check_enforceable(application: &Application, is_local: bool) -> Result<(), Fa
         return Err(Failure::usage("a shadow run works only in local mode, and a cluster is named")
             .hint("add --master 'local[*]'; large jobs spill to disk"));
     }
+    if application.is_gateway() {
+        return Err(Failure::usage("a shadow run cannot hold a Python that is running already")
+            .hint("firesteel run --shadow DIR job.py"));
+    }
     match &application.work {
         Work::Program { program, .. } if program.pyspark.is_none() => Err(Failure::usage(
             "a shadow run is for PySpark, jars and SQL: a program is its own engine, so its writes cannot be diverted",
