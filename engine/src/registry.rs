@@ -71,6 +71,7 @@ pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {
     registry.add_planning(tables::factory::register);
     registry.add_planning(spark_task_counts);
     registry.add_planning(with_prunable_columns);
+    registry.add_planning(with_origins);
     registry.add_planning(crate::catalog::install);
     registry.set_rules(crate::rules::with_rules);
     if TEST_FUNCTIONS.read(conf) == Ok(true) {
@@ -108,6 +109,11 @@ fn spark_task_counts(builder: SessionStateBuilder) -> SessionStateBuilder {
 
 fn with_prunable_columns(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     builder.config().get_or_insert_default().set_extension(Arc::new(PrunableColumns(prunable_by)));
+    builder
+}
+
+fn with_origins(mut builder: SessionStateBuilder) -> SessionStateBuilder {
+    builder.config().get_or_insert_default().set_extension(Arc::new(functions::SEND_ORIGINS));
     builder
 }
 

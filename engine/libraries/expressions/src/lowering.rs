@@ -19,9 +19,17 @@ use datafusion::physical_expr::PhysicalExprRef;
 use std::collections::HashSet;
 use std::sync::Arc;
 
+/// An extension of a session's configuration: a change of calls that no logical rule may see, because it makes equal ones differ.
+#[derive(Debug, Clone, Copy)]
+pub struct LastRewrite {
+    pub applies: fn(&Expr) -> bool,
+    pub rewrite: fn(Expr) -> Expr,
+}
+
 /// An optimized plan, as the physical planner has to get it.
 pub fn lowered(plan: &LogicalPlan, session: &dyn Session) -> Result<LogicalPlan> {
-    let is_affected = |expr: &Expr| {
+    let last = session.config().get_extension::<LastRewrite>().as_deref().copied();
+    let needs_lowering = |expr: &Expr| {
         is_deep(expr)
             || has(expr, |part| {
                 LazyKind::of_call(part).is_some() || Folded::of(part).is_some() || compares_with_a_call(part)
@@ -35,8 +43,14 @@ pub fn lowered(plan: &LogicalPlan, session: &dyn Session) -> Result<LogicalPlan>
             LogicalPlan::Join(_) => Place::Join,
             _ => Place::Operator,
         };
+        // The keys of other operators have to stay equal to each other.
+        let last = last.filter(|_| {
+            matches!(node, LogicalPlan::Projection(_) | LogicalPlan::Filter(_) | LogicalPlan::Aggregate(_))
+        });
+        let is_affected =
+            |expr: &Expr| needs_lowering(expr) || last.is_some_and(|last| has(expr, last.applies));
         rewrite_expressions(node, is_affected, |expr, schema| {
-            Lowering { session, schema, place }.lower(expr).map(Transformed::yes)
+            Lowering { session, schema, place, last }.lower(expr).map(Transformed::yes)
         })
     })?;
     Ok(plan.data)
@@ -44,7 +58,8 @@ pub fn lowered(plan: &LogicalPlan, session: &dyn Session) -> Result<LogicalPlan>
 
 /// Takes the place of `Session::create_physical_expr`, which would evaluate each operand for all rows.
 pub fn physical_expr(session: &dyn Session, expr: Expr, schema: &DFSchema) -> Result<PhysicalExprRef> {
-    let expr = Lowering { session, schema, place: Place::Operator }.lower(guarded(expr, schema)?)?;
+    let expr =
+        Lowering { session, schema, place: Place::Operator, last: None }.lower(guarded(expr, schema)?)?;
     session.create_physical_expr(expr, schema)
 }
 
@@ -68,6 +83,7 @@ struct Lowering<'a> {
     session: &'a dyn Session,
     schema: &'a DFSchema,
     place: Place,
+    last: Option<LastRewrite>,
 }
 
 impl Lowering<'_> {
@@ -108,6 +124,10 @@ impl Lowering<'_> {
     }
 
     fn compile(&self, expr: Expr) -> Result<Transformed<Expr>> {
+        if let Some(last) = self.last.filter(|last| (last.applies)(&expr)) {
+            return Ok(Transformed::yes((last.rewrite)(expr)));
+        }
+
         let (Some(folded), Expr::ScalarFunction(call)) = (Folded::of(&expr), &expr) else {
             return Ok(Transformed::no(expr));
         };
@@ -121,7 +141,7 @@ impl Lowering<'_> {
             Stage::Optimized => folded.body.clone(),
         };
         let shown = body.human_display().to_string();
-        let body = Lowering { session: self.session, schema: &schema, place: Place::Body }.lower(body)?;
+        let body = Lowering { schema: &schema, place: Place::Body, ..*self }.lower(body)?;
         let body = self.session.create_physical_expr(body, &schema)?;
 
         let is_in_a_body = self.place == Place::Body;

@@ -40,6 +40,7 @@ impl Condition {
             "class": self.class,
             "parameters": self.parameters,
             "message": self.message,
+            "place": self.place,
         });
         format!("{MARK}{value}")
     }
@@ -57,6 +58,6 @@ impl Condition {
             condition = condition.with(name, value.as_str()?);
         }
         condition.class = CLASSES.into_iter().find(|class| part("class") == Some(*class));
-        Some(condition)
+        Some(condition.at(part("place").unwrap_or_default()))
     }
 }

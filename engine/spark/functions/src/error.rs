@@ -13,6 +13,16 @@ pub enum Fault {
 
 pub type Result<T> = std::result::Result<T, Fault>;
 
+impl Fault {
+    /// `origin` is the expression and its line.
+    pub(crate) fn in_expression(self, origin: Option<&str>) -> Self {
+        match (self, origin) {
+            (Self::Condition(condition), Some(origin)) => condition.at(&format!("; in {origin}")).into(),
+            (fault, _) => fault,
+        }
+    }
+}
+
 impl From<Condition> for Fault {
     fn from(condition: Condition) -> Self {
         Self::Condition(Box::new(condition))

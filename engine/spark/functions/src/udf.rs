@@ -42,18 +42,36 @@ pub(crate) const TAKE_LIST_VIEWS: [&str; 6] =
 /// What a function does with a batch of rows.
 pub(crate) type Kernel = fn(&Call<'_>) -> Result<ArrayRef>;
 
-#[derive(Debug)]
+#[derive(Clone)]
 pub(crate) struct Udf {
     name: String,
     kernel: Kernel,
     signature: Signature,
+    /// See [`crate::origins`].
+    pub origin: Option<Arc<str>>,
 }
 
 impl Udf {
     /// `name` as Spark has it; executors know it as `spark_NAME`.
     pub fn new(name: &str, kernel: Kernel, volatile: bool) -> Self {
         let volatility = if volatile { Volatility::Volatile } else { Volatility::Immutable };
-        Self { name: format!("spark_{name}"), kernel, signature: Signature::variadic_any(volatility) }
+        Self {
+            name: format!("spark_{name}"),
+            kernel,
+            signature: Signature::variadic_any(volatility),
+            origin: None,
+        }
+    }
+
+    pub fn with_origin(&self, origin: Option<Arc<str>>) -> Self {
+        Self { origin, ..self.clone() }
+    }
+}
+
+/// Without the origin, like equality.
+impl std::fmt::Debug for Udf {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Udf({})", self.name)
     }
 }
 
@@ -98,6 +116,10 @@ impl ScalarUDFImpl for Udf {
             Some(ColumnarValue::Scalar(ScalarValue::Utf8(Some(settings)))) => settings,
             _ => return Err(missing(&self.name)),
         };
+        let (settings, origin) = match settings.split_once(crate::origins::SEPARATOR) {
+            Some((settings, origin)) => (settings, Some(origin)),
+            None => (settings.as_str(), self.origin.as_deref()),
+        };
         let (mode, time_zone) = settings.split_once(' ').unwrap_or(("ansi", "UTC"));
         let mut columns = values.map(|value| column(value, &self.name)).collect::<Result<Vec<_>>>()?;
         if DECODING.iter().any(|part| self.name.contains(part)) {
@@ -124,7 +146,7 @@ impl ScalarUDFImpl for Udf {
             time_zone,
             settings: mode,
         };
-        let array = conform((self.kernel)(&call)?, result)?;
+        let array = conform((self.kernel)(&call).map_err(|fault| fault.in_expression(origin))?, result)?;
         if array.len() != call.rows {
             return Err(engine(format!("{} gave {} rows of {}", self.name, array.len(), call.rows)).into());
         }

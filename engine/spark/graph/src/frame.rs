@@ -44,7 +44,7 @@ pub(crate) fn named(child: Expression, name: impl Into<String>) -> Expression {
 }
 
 pub(crate) fn cast(child: Expression, to: &DataType) -> Expression {
-    Expression::Cast { child: Box::new(child), to: to.clone(), mode: CastMode::Session }
+    Expression::cast(child, to.clone(), CastMode::Session)
 }
 
 pub(crate) fn attribute(of: Expression, name: &str) -> Expression {

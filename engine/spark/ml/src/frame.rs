@@ -20,7 +20,7 @@ pub struct Frame<'a> {
 }
 
 pub fn cast(value: Expression, to: DataType) -> Expression {
-    Expression::Cast { child: Box::new(value), to, mode: CastMode::Session }
+    Expression::cast(value, to, CastMode::Session)
 }
 
 pub fn double(value: f64) -> Expression {

@@ -15,7 +15,7 @@ impl StatementContext<'_> {
         let to = field.data_type.clone().without_lengths();
         let Some(sql) = field.default_sql() else { return Ok(Expression::Literal(Literal::Null(to))) };
         let child = Box::new(parse_expression_with(&sql, &self.functions.conf.clone().into())?);
-        Ok(Expression::Cast { child, to, mode: CastMode::Ansi })
+        Ok(Expression::cast(*child, to, CastMode::Ansi))
     }
 
     /// Fails unless the default is a constant that fits the column. Returns whether it is a value, not NULL.

@@ -126,9 +126,7 @@ impl StatementContext<'_> {
         let value = self.value_of(argument)?;
         let literal = Expression::Literal(literal_of(&value)?);
         let typed = match value.data_type {
-            to @ DataType::Collated(_) => {
-                Expression::Cast { child: Box::new(literal), to, mode: CastMode::Ansi }
-            }
+            to @ DataType::Collated(_) => Expression::cast(literal, to, CastMode::Ansi),
             _ => literal,
         };
         Ok((name, typed))

@@ -89,7 +89,7 @@ impl StatementContext<'_> {
     pub fn as_partition(&self, field: &Field, value: &Expression) -> Expression {
         let (to, mode) =
             (field.data_type.clone().without_lengths(), StorePolicy::of(&self.functions).cast_mode());
-        Expression::Cast { child: Box::new(value.clone()), to, mode }
+        Expression::cast(value.clone(), to, mode)
     }
 }
 

@@ -78,7 +78,7 @@ impl Parser<'_> {
             let to = self.data_type()?.without_lengths();
             self.expect(")")?;
             let mode = if word == "CAST" { CastMode::Session } else { CastMode::Try };
-            return Ok(Expression::Cast { child: Box::new(child), to, mode });
+            return Ok(Expression::cast(child, to, mode));
         }
         self.rest_of_call(name, child)
     }
@@ -195,6 +195,7 @@ impl Parser<'_> {
             filter: None,
             ignore_nulls,
             within_group: Vec::new(),
+            origin: firesteel_spark_tree::Origin::UNKNOWN,
         })
     }
 

@@ -155,11 +155,7 @@ impl Parser<'_> {
 /// A date or a timestamp. A text with a zone is an instant, unless the literal `ignores_zone`.
 fn moment(text: &str, to: DataType, ignores_zone: bool) -> Option<Expression> {
     // Only functions know the zones of the world, and what day it is.
-    let cast = |value, to| Expression::Cast {
-        child: Box::new(Expression::Literal(value)),
-        to,
-        mode: CastMode::Ansi,
-    };
+    let cast = |value, to| Expression::cast(Expression::Literal(value), to, CastMode::Ansi);
     let first_word = text.split(' ').next().unwrap_or_default().to_ascii_lowercase();
     let is_relative = ["now", "today", "yesterday", "tomorrow"].contains(&first_word.as_str());
     if is_relative || to == DataType::Timestamp && datetime::time(text.trim_start_matches('T')).is_some() {

@@ -28,11 +28,7 @@ impl Parser<'_> {
                 let name = self.name()?;
                 read = field(read, name);
             } else if self.take("::") {
-                read = Expression::Cast {
-                    child: Box::new(read),
-                    to: self.data_type()?.without_lengths(),
-                    mode: CastMode::Session,
-                };
+                read = Expression::cast(read, self.data_type()?.without_lengths(), CastMode::Session);
             } else if self.sees("COLLATE") && !self.ends_at(1) {
                 self.advance();
                 let collation = self.qualified_name()?.join(".");

@@ -1,6 +1,6 @@
 //! Expressions.
 
-use crate::{DataType, Literal, Opaque, PythonFunction, Relation};
+use crate::{DataType, Literal, Opaque, Origin, PythonFunction, Relation};
 use std::sync::Arc;
 
 #[derive(Debug, Clone, PartialEq)]
@@ -35,6 +35,7 @@ pub enum Expression {
         ignore_nulls: Option<bool>,
         /// `WITHIN GROUP (ORDER BY …)`.
         within_group: Vec<SortOrder>,
+        origin: Origin,
     },
     Python {
         function: Arc<PythonFunction>,
@@ -56,6 +57,7 @@ pub enum Expression {
         child: Box<Expression>,
         to: DataType,
         mode: CastMode,
+        origin: Origin,
     },
     /// Several names only where a generator gives several columns.
     Alias {
@@ -104,7 +106,12 @@ impl Expression {
             filter: None,
             ignore_nulls: None,
             within_group: Vec::new(),
+            origin: Origin::UNKNOWN,
         }
+    }
+
+    pub fn cast(child: Expression, to: DataType, mode: CastMode) -> Self {
+        Self::Cast { child: Box::new(child), to, mode, origin: Origin::UNKNOWN }
     }
 
     pub fn column(name: impl Into<String>) -> Self {

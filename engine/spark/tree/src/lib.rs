@@ -8,6 +8,7 @@ mod expression;
 mod lake;
 mod literal;
 mod opaque;
+mod origin;
 mod procedural;
 mod python;
 mod relation;
@@ -28,6 +29,7 @@ pub use lake::{
 };
 pub use literal::Literal;
 pub use opaque::Opaque;
+pub use origin::Origin;
 pub use procedural::{
     Catch, Compound, DeferredStatement, ExecuteImmediate, FunctionDefinition, Handler, LoopKind, ScriptStep,
     VariableStatement,

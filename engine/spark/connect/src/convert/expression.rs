@@ -20,9 +20,14 @@ impl Reader<'_> {
 
     pub(super) fn expression(&mut self, bytes: &Bytes) -> Result<Expression, Condition> {
         let message: wire::Expression = decode(bytes, "Expression")?;
-        self.origin(message.common.as_ref().and_then(|common| common.origin.as_ref()));
+        let built_at = self.origin(message.common.as_ref().and_then(|common| common.origin.as_ref()));
         let kind = message.expr_type.ok_or_else(|| missing("Expression.expr_type"))?;
-        self.deeper(|reader| reader.kind(kind))
+
+        let mut expression = self.deeper(|reader| reader.kind(kind))?;
+        if let Expression::Function { origin, .. } | Expression::Cast { origin, .. } = &mut expression {
+            *origin = built_at;
+        }
+        Ok(expression)
     }
 
     fn kind(&mut self, kind: ExprType) -> Result<Expression, Condition> {
@@ -136,7 +141,7 @@ impl Reader<'_> {
             EvalMode::Ansi => CastMode::Ansi,
             EvalMode::Try => CastMode::Try,
         };
-        Ok(Expression::Cast { child: Box::new(self.expression(&cast.expr)?), to, mode })
+        Ok(Expression::cast(self.expression(&cast.expr)?, to, mode))
     }
 
     pub(super) fn orders(

@@ -28,7 +28,7 @@ pub use stream::{pickled_function, write_stream};
 use crate::protocol as wire;
 use firesteel_spark_session::errors::{DEPTH_MAX, too_deep};
 use firesteel_spark_session::ml::MlObjects;
-use firesteel_spark_tree::{Condition, Relation, SqlConf, Statement};
+use firesteel_spark_tree::{Condition, Origin, Relation, SqlConf, Statement};
 use prost::Message;
 use prost::bytes::Bytes;
 
@@ -122,13 +122,16 @@ impl<'a> Reader<'a> {
         value
     }
 
-    fn origin(&mut self, origin: Option<&wire::Origin>) {
-        use wire::origin::Function;
-        if let (None, Some(Function::PythonOrigin(python))) =
-            (&self.call_site, origin.and_then(|origin| origin.function.as_ref()))
-        {
+    fn origin(&mut self, origin: Option<&wire::Origin>) -> Origin {
+        let Some(wire::origin::Function::PythonOrigin(python)) =
+            origin.and_then(|origin| origin.function.as_ref())
+        else {
+            return Origin::UNKNOWN;
+        };
+        if self.call_site.is_none() {
             self.call_site = Some(python.call_site.clone()).filter(|site| !site.is_empty());
         }
+        Origin::of_call_site(&python.call_site)
     }
 }
 

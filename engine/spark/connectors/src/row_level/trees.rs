@@ -27,7 +27,7 @@ pub fn null(data_type: &DataType) -> Expression {
 }
 
 pub fn cast(value: Expression, to: &DataType) -> Expression {
-    Expression::Cast { child: Box::new(value), to: to.clone().without_lengths(), mode: CastMode::Ansi }
+    Expression::cast(value, to.clone().without_lengths(), CastMode::Ansi)
 }
 
 pub fn named(value: Expression, name: &str) -> Expression {

@@ -49,7 +49,7 @@ impl Names<'_> {
                 fields.iter().try_fold(self.find(name)?, field)
             }
             Expression::LambdaVariable(name) => self.find(name),
-            Expression::Cast { child, to, mode } => cast(self.resolve(child)?, to, *mode, self.session),
+            Expression::Cast { child, to, mode, .. } => cast(self.resolve(child)?, to, *mode, self.session),
             Expression::Alias { child, .. } => self.resolve(child),
             Expression::Extract { child, extraction } => {
                 extract(self.resolve(child)?, self.resolve(extraction)?, self.session)
@@ -80,7 +80,9 @@ impl Names<'_> {
                 let over = Over { within_group: Vec::new(), partition_by, order_by, frame: None };
                 window(name, arguments, *distinct, None, *ignore_nulls, over, self.session)
             }
-            Expression::Function { name, arguments, distinct, filter, ignore_nulls, within_group } => {
+            Expression::Function {
+                name, arguments, distinct, filter, ignore_nulls, within_group, ..
+            } => {
                 if arguments.iter().any(|argument| matches!(argument, Expression::Lambda { .. })) {
                     return self.with_lambdas(name, arguments);
                 }

@@ -28,7 +28,7 @@ impl Resolver<'_> {
         if let Some(value) = self.sql_call(call, over.is_some(), names)? {
             return Ok(value);
         }
-        let Expression::Function { name, arguments, distinct, filter, ignore_nulls, within_group } = call
+        let Expression::Function { name, arguments, distinct, filter, ignore_nulls, within_group, .. } = call
         else {
             return Err(not_for_windows("this expression"));
         };
@@ -229,7 +229,7 @@ impl Resolver<'_> {
             Expression::Function { name, arguments, .. } if TOTAL.contains(&name.as_str()) => {
                 arguments.iter().all(|argument| self.is_total_arithmetic(argument, names))
             }
-            Expression::Cast { child, to, mode: CastMode::Session } if functions::is_integral(to) => {
+            Expression::Cast { child, to, mode: CastMode::Session, .. } if functions::is_integral(to) => {
                 self.is_total_arithmetic(child, names)
             }
             Expression::Column { .. } | Expression::Literal(_) => self

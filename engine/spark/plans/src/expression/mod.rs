@@ -263,6 +263,14 @@ impl Resolver<'_> {
     }
 
     fn by_kind(&mut self, expression: &Expression, names: Names<'_>) -> Result<Value> {
+        let mut value = self.without_origin(expression, names)?;
+        if let Some(origin) = expression.with_its_line() {
+            functions::set_origin(&mut value.typed.expr, &origin.into());
+        }
+        Ok(value)
+    }
+
+    fn without_origin(&mut self, expression: &Expression, names: Names<'_>) -> Result<Value> {
         let names =
             Names { is_negated: subqueries::is_negated_within(expression, names.is_negated), ..names };
         Ok(match expression {
@@ -281,7 +289,7 @@ impl Resolver<'_> {
             Expression::Window { function, partition_by, order_by, frame } => {
                 self.window(function, partition_by, order_by, frame.as_ref(), names)?
             }
-            Expression::Cast { child, to, mode } => self.written_cast(child, to, *mode, names)?,
+            Expression::Cast { child, to, mode, .. } => self.written_cast(child, to, *mode, names)?,
             Expression::Alias { child, names: aliases, metadata } => {
                 let [name] = aliases.as_slice() else {
                     let message =

@@ -46,7 +46,7 @@ impl Resolver<'_> {
         is_windowed: bool,
         names: Names<'_>,
     ) -> Result<Option<Value>> {
-        let Expression::Function { name, arguments, distinct, filter, ignore_nulls, within_group } = call
+        let Expression::Function { name, arguments, distinct, filter, ignore_nulls, within_group, .. } = call
         else {
             return Ok(None);
         };

@@ -96,11 +96,7 @@ impl Resolver<'_> {
         if name.eq_ignore_ascii_case("range") {
             // Any number will do, and so will a text that is one.
             let whole = |argument: &Expression| {
-                self.whole(&Expression::Cast {
-                    child: Box::new(argument.clone()),
-                    to: DataType::Long,
-                    mode: CastMode::Session,
-                })
+                self.whole(&Expression::cast(argument.clone(), DataType::Long, CastMode::Session))
             };
             let numbers = arguments.iter().map(whole).collect::<Result<Option<Vec<_>>>>()?;
             return match numbers.as_deref() {

@@ -334,11 +334,7 @@ pub fn conformed(
                         ..error
                     });
                 }
-                _ => Expression::Cast {
-                    child: Box::new(value),
-                    to: field.data_type.clone(),
-                    mode: CastMode::Ansi,
-                },
+                _ => Expression::cast(value, field.data_type.clone(), CastMode::Ansi),
             };
         }
         let (names, metadata) = (vec![field.name.clone()], field.metadata.clone());

@@ -72,7 +72,7 @@ pub fn expression(shown: &Expression) -> String {
             format!("{name}({}{})", if *distinct { "distinct " } else { "" }, parts.join(", "))
         }
         Expression::NamedArgument { name, value } => format!("{name} => {}", expression(value)),
-        Expression::Cast { child, to, mode } => match mode {
+        Expression::Cast { child, to, mode, .. } => match mode {
             firesteel_spark_tree::CastMode::Ansi => expression(child),
             firesteel_spark_tree::CastMode::Try => {
                 format!("try_cast({} as {})", expression(child), to.simple_string())
