@@ -235,14 +235,17 @@ def _caller(description: str | None) -> tuple[str, str]:
     frame: FrameType | None = getattr(delegated, "frame", None) or sys._getframe()
     description = description or getattr(delegated, "step", None)
     action = "query"
+    sql = None
     while frame is not None and _is_library(frame):
         name = frame.f_code.co_name
         # A wrapper stands for the method that it wraps.
         action = getattr(frame.f_locals.get("plain"), "__name__", name) if name == "wrapper" else name
+        sql = source_lines.sql_of_call(frame.f_locals) or sql
         frame = frame.f_back
     place = "" if frame is None else f" at {os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
     # A tag has no commas.
-    return (f"{description}: " if description else "").replace(",", ";") + action + place, source_lines.of(frame)
+    label = (f"{description}: " if description else "").replace(",", ";") + action + place
+    return label, source_lines.with_sql(source_lines.of(frame), sql)
 
 
 def _headline(error: BaseException) -> str:

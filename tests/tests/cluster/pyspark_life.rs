@@ -158,17 +158,38 @@ fn the_builder_shapes_the_application_and_jobs_name_their_lines() {
 }
 
 #[test]
-fn a_job_shows_its_source_line_without_strings_and_comments() {
+fn a_failed_row_names_the_expression_and_the_line_that_built_it() {
+    let Some(cluster) = cluster() else { return };
+    let text = "from pyspark.sql import functions as F
+rows = spark.range(1, 9).selectExpr('id', 'id - 4 AS n', 'IF(id = 6, \"x\", string(id)) AS text')
+fine = rows.n / rows.id
+failing = rows.id / rows.n
+number = rows.text.cast('int')
+for frame in [rows.select(fine, failing + 1), rows.filter(F.when(rows.id > 2, failing) > 0), rows.agg(F.sum(number))]:
+    try: frame.collect()
+    except Exception as error: print(str(error).rpartition('; in ')[2])
+print(rows.groupBy(F.col('id') % 2).agg(F.expr('id % 2')).count())";
+    let said = printed(&mut submit(&cluster, &[], &job(&cluster, text)));
+    assert_eq!(said, "id / n at job.py:5\nid / n at job.py:5\nCAST(text AS INT) at job.py:6\n2\n");
+}
+
+#[test]
+fn a_job_shows_its_source_line_and_sql_without_secrets() {
     let Some(cluster) = cluster() else { return };
     let text = "spark.range(0, 7 % 4).count()  # hunter2
 k = f'hunter2{1}'; spark.range(1).count()
 k = \"\"\"
-hunter2\"\"\"; spark.range(5).write.parquet('out')";
+hunter2\"\"\"; spark.range(5).write.option('password', 'hunter2').parquet('out')
+query = 'SELECT id % 2 AS k FROM range(4)'
+rows = spark.sql(query).groupBy('k').count()
+rows.filter(rows.k.cast('string') != 'hunter3').write.saveAsTable('t')";
     printed(&mut submit(&cluster, &[], &job(&cluster, text)));
     let status = ask(&cluster, &["status", ask(&cluster, &["list"])[0]["id"].as_str().unwrap()]);
     let jobs: Vec<_> = items(&status, "jobs").collect();
     assert_eq!(jobs[0]["source_line"], "spark.range(0, 7 % 4).count()");
-    assert_eq!(jobs[2]["source_line"], r#""…"; spark.range(5).write.parquet("…")"#);
+    assert_eq!(jobs[2]["source_line"], r#""…"; spark.range(5).write.option("…", "…").parquet('out')"#);
+    let last = r#"rows.filter(rows.k.cast('string') != "…").write.saveAsTable('t')"#;
+    assert_eq!(jobs[3]["source_line"], format!("{last}\n\nSELECT id % 2 AS k FROM range(4)"));
     assert_eq!((&jobs[2]["written_rows"], &status["type"]), (&5.into(), &"pyspark".into()));
     assert!(!status.to_string().contains("hunter2"), "{status}");
 }

@@ -25,6 +25,15 @@ if not IS_SPARK_3:
 
 def install() -> None:
     wrap(SparkSession, "sql", _sql)
+    wrap(SparkSession, "sql", _remember_text)
+
+
+def _remember_text(plain: Any, self: Any, /, sqlQuery: str, *args: Any, **kwargs: Any) -> Any:
+    """For the pages of the actions that follow: see `source_lines.py`."""
+    frame = plain(self, sqlQuery, *args, **kwargs)
+    if plan := vars(frame).get("_plan"):
+        plan.sql_text = sqlQuery
+    return frame
 
 
 class _Formatter(sql_formatter.SQLStringFormatter):  # type: ignore[misc]

@@ -27,6 +27,8 @@ pub const TASKS_TOLD_MAX: usize = 10_000;
 /// and so many of all jobs: the oldest give theirs up first.
 const TASKS_TOLD_IN_ALL: usize = 30_000;
 const DESCRIPTION_CHARS_MAX: usize = 200;
+/// A script's line, and the SQL behind it.
+const SOURCE_CHARS_MAX: usize = 2000;
 /// A longer statement or plan is told in its beginning only, and so much of all of them.
 pub const TEXT_BYTES_MAX: usize = 64 << 10;
 pub const TEXTS_BYTES_IN_ALL: usize = 1 << 20;
@@ -417,7 +419,8 @@ impl ProgressBoard {
 
     pub fn called_from(&self, id: u32, source_line: &str) {
         self.change_job(id, |job| {
-            job.source_line = redacted(source_line).chars().take(DESCRIPTION_CHARS_MAX).collect()
+            job.source_line =
+                firesteel_common::redacted_code(source_line).chars().take(SOURCE_CHARS_MAX).collect()
         });
     }
 
