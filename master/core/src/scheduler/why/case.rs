@@ -219,6 +219,9 @@ impl<'r, 'a> Case<'r, 'a> {
             );
         }
         if !self.offers().any(|offer| open(offer.worker) && self.terms.has_python(offer.worker)) {
+            if self.offers().any(|offer| open(offer.worker) && offer.worker.python.is_none()) {
+                return "No worker has said yet whether it has a Python with PySpark 4; one that has just started needs a moment.".to_owned();
+            }
             return "No worker has a Python with PySpark 4; pip install pyspark-client there, start workers with --python, or send an \
                     environment along with --archives.".to_owned();
         }
