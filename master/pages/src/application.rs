@@ -39,6 +39,7 @@ pub async fn page(view: View, Path(id): Path<String>, Query(asked): Query<Asked>
         .part("head", &heading(&view, &app))
         .part("why", &why(&view, &app))
         .part("facts", &facts(&view, &app))
+        .part("last", &super::last_run::section(&view, &app))
         .part(
             "streams",
             &super::streams::query::table(
@@ -256,7 +257,7 @@ fn job_row(app: &Application, job: &JobProgress, now_ms: u64) -> Markup {
             }))
             (cell("Statement", html! {
                 @if job.source_line.is_empty() { code.statement { (applications::first_line(&job.description)) } }
-                @else { code.statement { (job.source_line) } div.id { (applications::first_line(&job.description)) } }
+                @else { code.statement { (applications::first_line(&job.source_line)) } div.id { (applications::first_line(&job.description)) } }
                 @if !job.error.is_empty() { p.error { (applications::first_line(&job.error)) } }
             }))
             (cell("Progress", applications::job_progress(job, now_ms, !app.state.is_final())))

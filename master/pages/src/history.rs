@@ -9,7 +9,10 @@ use axum::response::Response;
 pub async fn load(State(context): State<WebContext>, request: Request, next: Next) -> Response {
     if let (Some(history), Some(id)) = (&context.history, application_in(request.uri().path())) {
         let state = context.published.borrow().state.clone();
-        if let Some(record) = state.find_application(id).ok().and_then(|app| app.record.as_ref()) {
+        let named = state.find_application(id).ok();
+        let is_its_page = request.uri().path().ends_with(&format!("/app/{id}"));
+        let earlier = named.filter(|_| is_its_page).and_then(|app| super::last_run::before(&state, app));
+        for record in [earlier, named].into_iter().flatten().filter_map(|app| app.record.as_ref()) {
             // What became of it is kept, and shown.
             let _ = history.load(record).await;
         }

@@ -18,6 +18,7 @@ mod health;
 pub mod history;
 mod job;
 mod json;
+mod last_run;
 pub mod layout;
 mod live;
 pub mod login;

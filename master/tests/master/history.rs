@@ -47,9 +47,13 @@ fn work() -> Progress {
 
 /// An application that has run, told of its work, and ended.
 async fn run(master: &Master) -> String {
-    let submitted = master.submit(client_spec(1)).await.unwrap();
+    run_as(master, client_spec(1), work()).await
+}
+
+async fn run_as(master: &Master, spec: v1::ApplicationSpec, progress: Progress) -> String {
+    let submitted = master.submit(spec).await.unwrap();
     let driver = master.driver(&submitted).await.unwrap();
-    driver.progress(work()).await;
+    driver.progress(progress).await;
     let mut watch = master.watch(&submitted.application_id).await.unwrap();
     master.until(&mut watch, |status| status.progress.is_some()).await;
     master.finish(&submitted, true).await.unwrap();
@@ -76,6 +80,32 @@ async fn a_restarted_master_still_shows_jobs_stages_and_tasks() {
     let (code, lines) = master.get(&format!("/api/firesteel/v1/applications/{id}/events")).await;
     assert_eq!(code, 200);
     assert!(lines.lines().count() > 8 && lines.contains("\"event\":\"task\""), "{lines}");
+    master.stop().await;
+}
+
+#[tokio::test]
+async fn a_run_is_shown_beside_the_last_one_of_its_name() {
+    let master = Master::start().await;
+    let _worker = FakeWorker::attach(&master, "worker-1", 1).await.unwrap();
+    let mut ids = Vec::new();
+    for (name, rows, took_ms) in [("nightly", 100, 1000), ("other", 1, 1), ("nightly", 350, 5000)] {
+        let mut spec = client_spec(1);
+        spec.name = name.to_owned();
+        spec.conf.insert("spark.day".to_owned(), format!("day {}", ids.len()));
+        let mut progress = work();
+        progress.jobs[0].written_rows = Some(rows);
+        progress.jobs[0].ended_ms = progress.jobs[0].started_ms + took_ms;
+        ids.push(run_as(&master, spec, progress).await);
+        master.recorded(&ids[ids.len() - 1]).await;
+    }
+
+    let master = master.restart().await;
+    let (_, page) = master.get(&format!("/app/{}", ids[2])).await;
+    let beside = page.split_once("Beside the last run").unwrap().1.split_once("</section>").unwrap().0;
+    for part in [&ids[0], "3.5 times", "Most changed statement", "5.0 times", "day 0", "day 2"] {
+        assert!(beside.contains(part), "{part}: {beside}");
+    }
+    assert!(!master.get(&format!("/app/{}", ids[1])).await.1.contains("Beside the last run"));
     master.stop().await;
 }
 
