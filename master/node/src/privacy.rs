@@ -98,6 +98,7 @@ fn hide_stage(stage: &mut StageProgress) {
     for attempt in stage.tasks.iter_mut().flat_map(|task| &mut task.chain) {
         hide_error(&mut attempt.error);
     }
+    stage.work.iter_mut().for_each(|work| work.frequent_key.clear());
     for operator in stage.work.iter_mut().flat_map(|work| &mut work.operators) {
         // A scan's name goes on with its path or its query.
         operator.name.truncate(operator.name.find(' ').unwrap_or(usize::MAX));

@@ -35,23 +35,24 @@ pub async fn page(view: View, Path(id): Path<String>, Query(asked): Query<Asked>
     let app = view.application(&id, "")?;
     let live = if app.state.is_final() { Live::Seldom } else { Live::Often };
     let progress = view.progress(&app.id).unwrap_or_default();
+    let last_run = super::last_run::section(&view, &app);
     let page = Page::new(&app.spec.name, Section::Applications, live)
         .part("head", &heading(&view, &app))
         .part("why", &why(&view, &app))
         .part("facts", &facts(&view, &app))
-        .part("last", &super::last_run::section(&view, &app))
         .part(
             "streams",
             &super::streams::query::table(
                 &progress.streams.iter().map(|stream| (&*app, stream)).collect::<Vec<_>>(),
             ),
         )
-        .part("tabs", &tabs())
+        .part("tabs", &tabs(last_run.is_some()))
         .part("jobs", &jobs(&view, &app, asked.jobs))
         .part("load", &run::load(&view.consumption(&app)))
         .part("tasks", &run::tasks(&view, &app, &progress))
         .part("cached", &run::cached(&view, &app, &progress))
         .part("executors", &executors(&view, &app))
+        .part("last", &last_run.unwrap_or_default())
         .part("bill", &costs(&view, &app))
         .part("submission", &submission(&view, &app))
         .part("events", &timeline_of(&view, &app));
@@ -59,15 +60,17 @@ pub async fn page(view: View, Path(id): Path<String>, Query(asked): Query<Asked>
 }
 
 /// The style sheet shows the parts that the address names, so tabs need no script and all parts stay up to date.
-fn tabs() -> Markup {
-    const TABS: [(&str, &str); 5] = [
+fn tabs(has_last_run: bool) -> Markup {
+    const TABS: [(&str, &str); 6] = [
         ("jobs", "Statements"),
         ("executors", "Executors"),
+        ("last", "Beside the last run"),
         ("bill", "Bill"),
         ("submission", "Submission"),
         ("events", "Events"),
     ];
-    html! { nav.tabs.panels aria-label="Parts of this page" { @for (part, name) in TABS { a href=(format!("#part-{part}")) { (name) } } } }
+    let shown = TABS.into_iter().filter(|(part, _)| has_last_run || *part != "last");
+    html! { nav.tabs.panels aria-label="Parts of this page" { @for (part, name) in shown { a href=(format!("#part-{part}")) { (name) } } } }
 }
 
 fn heading(view: &View, app: &Application) -> Markup {

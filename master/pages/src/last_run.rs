@@ -61,7 +61,7 @@ impl Run<'_> {
         [
             figure(
                 "Waited",
-                app.started_ms.map(|started| started.saturating_sub(app.submitted_ms)),
+                app.started_ms.map(|started| started.saturating_sub(app.submitted_ms) / 1000 * 1000),
                 duration as fn(u64) -> String,
             ),
             figure(
@@ -130,10 +130,8 @@ fn most_changed<'a>(last: &Run<'_>, this: &'a Run<'_>) -> Option<(&'a str, u64, 
         .max_by_key(|(_, before, now)| before.abs_diff(*now))
 }
 
-pub fn section(view: &View, app: &Application) -> Markup {
-    let Some(earlier) = before(&view.published.state, app).filter(|_| app.state.is_final()) else {
-        return html! {};
-    };
+pub fn section(view: &View, app: &Application) -> Option<Markup> {
+    let earlier = before(&view.published.state, app).filter(|_| app.state.is_final())?;
     let last = Run { app: earlier, progress: view.progress(&earlier.id) };
     let this = Run { app, progress: view.progress(&app.id) };
 
@@ -149,7 +147,7 @@ pub fn section(view: &View, app: &Application) -> Markup {
     let scripts = [&earlier.spec.artifact, &app.spec.artifact];
     let is_script_changed = scripts[0] != scripts[1] && scripts.iter().all(|script| !script.is_empty());
 
-    html! { section #last-run {
+    Some(html! { section #last-run {
         h2 { "Beside the last run" }
         p {
             a href=(super::application_path(&earlier.id)) { "The last run of this name" } " was submitted "
@@ -179,5 +177,5 @@ pub fn section(view: &View, app: &Application) -> Markup {
                 } }
             }
         }
-    } }
+    } })
 }

@@ -25,6 +25,11 @@ fn is_skewed(stage: &StageProgress, work: &StageWork) -> bool {
         && average.is_some_and(|average| most / SKEW_FACTOR > average)
 }
 
+/// Whether one key explains much of the largest task.
+fn has_hot_key(work: &StageWork) -> bool {
+    !work.frequent_key.is_empty() && work.frequent_key_rows >= work.max_task_received_rows / 4
+}
+
 pub fn findings(found: &Found, job: &JobProgress) -> Markup {
     let stages = || job.stages.iter().filter_map(|stage| Some((stage, stage.work.as_ref()?)));
     let operators = || stages().flat_map(|(stage, work)| work.operators.iter().map(move |one| (stage, one)));
@@ -55,7 +60,9 @@ pub fn findings(found: &Found, job: &JobProgress) -> Markup {
                 @for (stage, work) in &skewed {
                     p {
                         span.warn { "Skew" } " in " (link(stage)) ": one task received " (rounded(work.max_task_received_rows))
-                        " of " (rounded(work.received_rows)) " rows. Look for a frequent key, or many NULLs."
+                        " of " (rounded(work.received_rows)) " rows. "
+                        @if has_hot_key(work) { "About " (rounded(work.frequent_key_rows)) " have the key " code { (work.frequent_key) } "." }
+                        @else { "Look for a frequent key, or many NULLs." }
                     }
                 }
             }

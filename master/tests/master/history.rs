@@ -101,7 +101,7 @@ async fn a_run_is_shown_beside_the_last_one_of_its_name() {
 
     let master = master.restart().await;
     let (_, page) = master.get(&format!("/app/{}", ids[2])).await;
-    let beside = page.split_once("Beside the last run").unwrap().1.split_once("</section>").unwrap().0;
+    let beside = page.rsplit_once("Beside the last run").unwrap().1.split_once("</section>").unwrap().0;
     for part in [&ids[0], "3.5 times", "Most changed statement", "5.0 times", "day 0", "day 2"] {
         assert!(beside.contains(part), "{part}: {beside}");
     }

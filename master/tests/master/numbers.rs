@@ -60,6 +60,8 @@ fn extreme(n: u64, early: bool, on: bool) -> Progress {
             scanned: Some(v1::Scanned { rows: n, total_rows: n, bytes: n, total_bytes: n }),
             received_rows: n,
             max_task_received_rows: n,
+            frequent_key: "shop = 7".into(),
+            frequent_key_rows: n,
             compute_ms: n,
             waited_ms: n,
             permille: small,

@@ -149,6 +149,8 @@ fn bound_stage(stage: &mut StageProgress, latest_ms: u64) {
         scanned,
         received_rows,
         max_task_received_rows,
+        frequent_key: _,
+        frequent_key_rows,
         compute_ms,
         waited_ms,
         permille,
@@ -156,7 +158,7 @@ fn bound_stage(stage: &mut StageProgress, latest_ms: u64) {
     }) = work
     {
         *permille = 1000.min(*permille);
-        cut(COUNT_MAX, [received_rows, max_task_received_rows, compute_ms, waited_ms]);
+        cut(COUNT_MAX, [received_rows, max_task_received_rows, frequent_key_rows, compute_ms, waited_ms]);
         if let Some(Scanned { rows, total_rows, bytes, total_bytes }) = scanned {
             cut(COUNT_MAX, [rows, total_rows, bytes, total_bytes]);
         }

@@ -1,11 +1,13 @@
 //! The operator at a task's top that counts what leaves it, and keeps the task's numbers when its plan is dropped.
 
+use super::frequent_key::FrequentKey;
 use super::readings::readings;
 use crate::memory::check_not_overdrawn;
 use crate::panics::lock;
 use arrow::array::RecordBatch;
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
@@ -32,16 +34,22 @@ struct State {
     plan: Option<Arc<dyn ExecutionPlan>>,
     open_partitions: usize,
     numbers: TaskMeasurement,
+    frequent_key: FrequentKey,
 }
 
 impl Meter {
-    pub fn new(&OutputId { stage, task, attempt, .. }: &OutputId, plan: Arc<dyn ExecutionPlan>) -> Self {
+    pub fn new(
+        &OutputId { stage, task, attempt, .. }: &OutputId,
+        plan: Arc<dyn ExecutionPlan>,
+        keys: &[PhysicalExprRef],
+    ) -> Self {
         let task = TaskName { stage, task, attempt };
         let numbers = TaskMeasurement { name: Some(task), ..Default::default() };
         let state = State {
             open_partitions: plan.output_partitioning().partition_count(),
             plan: Some(plan),
             numbers,
+            frequent_key: FrequentKey::new(keys),
         };
         Self { task, started: Instant::now(), state: Mutex::new(state) }
     }
@@ -52,8 +60,9 @@ impl Meter {
         state.numbers.clone()
     }
 
-    fn refresh(&self, State { plan, numbers, .. }: &mut State) {
+    fn refresh(&self, State { plan, numbers, frequent_key, .. }: &mut State) {
         if let Some(plan) = plan {
+            (numbers.frequent_key, numbers.frequent_key_rows) = frequent_key.found().unwrap_or_default();
             numbers.operators = readings(plan);
             numbers.elapsed_us = self.started.elapsed().as_micros() as u64;
         }
@@ -62,7 +71,8 @@ impl Meter {
     fn count(&self, batch: &RecordBatch) {
         let bytes: usize =
             batch.columns().iter().filter_map(|column| column.to_data().get_slice_memory_size().ok()).sum();
-        let numbers = &mut lock(&self.state).numbers;
+        let State { numbers, frequent_key, .. } = &mut *lock(&self.state);
+        frequent_key.sample(batch);
         numbers.rows += batch.num_rows() as u64;
         numbers.bytes += bytes as u64;
     }

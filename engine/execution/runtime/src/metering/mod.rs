@@ -1,14 +1,16 @@
 //! Measures tasks while they run, in either mode. The driver asks for the numbers (`Tasks/Measure`).
 
+mod frequent_key;
 mod metered;
 pub mod operators;
 mod readings;
 
 use crate::panics::lock;
 use datafusion::error::Result;
-use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_plan::execution_plan::{ChildrenPropertiesMode, ReplaceChildrenOptions};
 use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 use datafusion_distributed::BroadcastExec;
 use firesteel_common::shuffle::OutputId;
 use firesteel_proto::v1::{TaskMeasurement, TaskName};
@@ -32,9 +34,14 @@ struct Run {
 }
 
 impl Meters {
-    /// The same plan, measured as this task.
-    pub fn metered(&self, task: &OutputId, plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
-        let meter = Arc::new(Meter::new(task, Arc::clone(&plan)));
+    /// The same plan, measured as this task. `keys` are those by which its rows are shuffled.
+    pub fn metered(
+        &self,
+        task: &OutputId,
+        plan: Arc<dyn ExecutionPlan>,
+        keys: &[PhysicalExprRef],
+    ) -> Arc<dyn ExecutionPlan> {
+        let meter = Arc::new(Meter::new(task, Arc::clone(&plan), keys));
         let mut runs = lock(&self.0);
         runs.retain(|_, run| run.asked.elapsed() < ABANDONED);
         let run = runs.entry(task.query).or_insert_with(|| Run { tasks: Vec::new(), asked: Instant::now() });
@@ -49,9 +56,14 @@ impl Meters {
         plan: Arc<dyn ExecutionPlan>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         if !plan.is::<RepartitionExec>() && !plan.is::<BroadcastExec>() {
-            return Ok(self.metered(task, plan));
+            return Ok(self.metered(task, plan, &[]));
         }
-        let inputs = plan.children().into_iter().map(|input| self.metered(task, Arc::clone(input))).collect();
+        let keys = match plan.downcast_ref::<RepartitionExec>().map(RepartitionExec::partitioning) {
+            Some(Partitioning::Hash(keys, _)) => keys.as_slice(),
+            _ => &[],
+        };
+        let inputs =
+            plan.children().into_iter().map(|input| self.metered(task, Arc::clone(input), keys)).collect();
         plan.replace_children(inputs, ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute))
     }
 

@@ -45,6 +45,11 @@ impl Head {
         }
     }
 
+    /// By which the rows are shuffled.
+    pub fn keys(&self) -> &[Arc<dyn PhysicalExpr>] {
+        self.hash.as_ref().map_or(&[], |(keys, _)| keys)
+    }
+
     /// Partitions of the output.
     pub fn partitions(&self) -> usize {
         match &self.hash {

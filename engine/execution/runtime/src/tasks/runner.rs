@@ -164,7 +164,7 @@ impl TaskRunner {
         if !request.collect_metrics {
             head.plan = with_counted_repartitioning(head.plan)?;
         }
-        head.plan = self.meters.metered(&output, head.plan);
+        head.plan = self.meters.metered(&output, Arc::clone(&head.plan), head.keys());
         let mut writer = OutputWriter::new(
             output,
             Arc::clone(&self.directory),

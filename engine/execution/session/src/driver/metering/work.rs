@@ -75,6 +75,18 @@ impl Work {
         (stages, done / estimates.values().map(cost).sum::<f64>().max(1.0))
     }
 
+    /// Among the rows that a stage receives, with their number.
+    fn frequent_key(&self, shape: &StageShape) -> Option<(String, u64)> {
+        let mut rows = BTreeMap::<&str, u64>::new();
+        for step in &shape.steps {
+            let Load::Stage { id, .. } = step.load else { continue };
+            for (_, task) in self.tasks.range((id, 0)..=(id, u32::MAX)) {
+                *rows.entry(&task.frequent_key).or_default() += task.frequent_key_rows;
+            }
+        }
+        rows.into_iter().max_by_key(|(_, rows)| *rows).map(|(key, rows)| (key.to_owned(), rows))
+    }
+
     fn of_stage(&self, shape: &StageShape, inputs: &BTreeMap<u32, Estimate>) -> (StageWork, Estimate) {
         let id = shape.id as u32;
         let tasks: Vec<_> = self.tasks.range((id, 0)..=(id, u32::MAX)).map(|(_, task)| task).collect();
@@ -131,7 +143,10 @@ impl Work {
             spilled_bytes: numbers.spilled_bytes,
             peak_memory_bytes: numbers.peak_memory_bytes,
         });
+        let (frequent_key, frequent_key_rows) = self.frequent_key(shape).unwrap_or_default();
         let work = StageWork {
+            frequent_key,
+            frequent_key_rows,
             scanned: Some(scanned(&scans)),
             max_task_received_rows: tasks.iter().map(|task| received_by(task, shape)).max().unwrap_or(0),
             received_rows,
