@@ -64,7 +64,7 @@ pub use ports::{InvalidPortRange, PortRange, is_service_link};
 pub use program::{HEAD_BYTES, InvalidProgram, NotExecutable, Program, ShippedFile, check_executable};
 pub use properties::{InvalidProperty, properties, property_line};
 pub use pyspark::{PySpark, WorkerPython};
-pub use redaction::{gives_access, redacted, redacted_code, redacted_value};
+pub use redaction::{gives_access, redact_arguments, redacted, redacted_code, redacted_value};
 pub use resources::Resources;
 pub use secret::{Secret, names_a_secret};
 pub use states::{ApplicationState, ExecutorState, ProcessEnd, WorkerStatus};

@@ -97,6 +97,25 @@ pub fn redacted_value<'a>(name: &str, value: &'a str) -> Cow<'a, str> {
     if names_a_secret(name) { Cow::Borrowed(STARS) } else { redacted(value) }
 }
 
+/// `--password=x` and `--password x`, by the same names.
+pub fn redact_arguments(arguments: &mut [String]) {
+    let mut is_value = false;
+    for argument in arguments {
+        if std::mem::take(&mut is_value) && !argument.starts_with('-') {
+            "***".clone_into(argument);
+            continue;
+        }
+        match argument.split_once('=') {
+            Some((name, _)) if names_a_secret(name) => *argument = format!("{name}=***"),
+            Some(_) => *argument = redacted(argument).into_owned(),
+            None => {
+                is_value = argument.starts_with('-') && names_a_secret(argument);
+                *argument = redacted(argument).into_owned();
+            }
+        }
+    }
+}
+
 /// Where they are, in order and apart.
 fn secrets(text: &str) -> Vec<Range<usize>> {
     let mut found: Vec<Range<usize>> = Vec::new();

@@ -2,8 +2,7 @@
 
 use crate::cluster::Cluster;
 use firesteel_common::{
-    ApplicationId, ApplicationSpec, ApplicationState, ExecutorId, ProcessId, names_a_secret, redacted,
-    redacted_value,
+    ApplicationId, ApplicationSpec, ApplicationState, ExecutorId, ProcessId, redact_arguments, redacted_value,
 };
 use firesteel_master_core::{
     Application, ClusterState, ELASTIC_LEVEL, Explanation, Reasons, shuffle_workers,
@@ -103,25 +102,6 @@ pub fn shown_spec(spec: &ApplicationSpec) -> v1::ApplicationSpec {
         redact_arguments(&mut program.arguments);
     }
     shown
-}
-
-/// `--password=x` and `--password x`, by the same names.
-pub fn redact_arguments(arguments: &mut [String]) {
-    let mut is_value = false;
-    for argument in arguments {
-        if std::mem::take(&mut is_value) && !argument.starts_with('-') {
-            "***".clone_into(argument);
-            continue;
-        }
-        match argument.split_once('=') {
-            Some((name, _)) if names_a_secret(name) => *argument = format!("{name}=***"),
-            Some(_) => *argument = redacted(argument).into_owned(),
-            None => {
-                is_value = argument.starts_with('-') && names_a_secret(argument);
-                *argument = redacted(argument).into_owned();
-            }
-        }
-    }
 }
 
 /// With what they take.

@@ -1,4 +1,4 @@
-use firesteel_master::status::redact_arguments;
+use firesteel_common::redact_arguments;
 
 #[test]
 fn arguments_that_look_like_keys_are_not_shown() {
