@@ -184,7 +184,9 @@ pub enum CatalogError {
     Conflict(String),
     #[error("`{0}` cannot name a table, view or database; use letters, digits and _, and no reserved name")]
     InvalidName(String),
-    #[error("{0} has files already; move them away, or name it as the LOCATION of an external table")]
+    #[error(
+        "{0} has files already, perhaps of a table that only Spark knows; name it as the LOCATION of an external table, or choose another name"
+    )]
     LocationNotEmpty(String),
     #[error(
         "{0} looks like a password or a key, and the warehouse stores none, because all its users can read it; \
