@@ -117,6 +117,27 @@ fn stages_and_operators_tell_what_they_have_done_in_either_mode() {
 }
 
 #[test]
+fn a_stage_names_its_most_frequent_key() {
+    let cluster = Cluster::start(2, 1);
+    let query = "SELECT max(n) FROM (SELECT row_number() OVER (PARTITION BY shop ORDER BY value) AS n
+        FROM (SELECT value, CASE WHEN value % 4 > 0 THEN 7 ELSE value END AS shop FROM sales))";
+    let copy = |part: usize| {
+        format!("COPY (SELECT * FROM range(50000)) TO '{}/sales/{part}.parquet';", cluster.dir().display())
+    };
+    let declare = format!(
+        "CREATE EXTERNAL TABLE sales STORED AS PARQUET LOCATION '{}/sales/';",
+        cluster.dir().display()
+    );
+    let script = cluster.script("skew.sql", &[copy(0), copy(1), declare, query.to_owned()].concat());
+    cluster.csv("cluster", &script, &SPREAD);
+
+    let status = named_application(&cluster, "skew.sql");
+    let named = stages(&status).find(|stage| stage["work"]["frequent_key"] == "shop = 7");
+    let rows = named.map(|stage| number(&stage["work"]["frequent_key_rows"]));
+    assert!(rows.is_some_and(|rows| (60_000..80_000).contains(&rows)), "{status:#}");
+}
+
+#[test]
 fn a_long_commit_says_its_phase_and_what_is_left() {
     let cluster = Cluster::start(1, 1);
     let table = cluster.dir().join("t");
