@@ -47,6 +47,9 @@ pub struct CompareFlags {
     /// Columns to leave out, such as the time of loading
     #[arg(long, value_name = "COLUMN,…", value_delimiter = ',')]
     pub ignore: Vec<String>,
+    /// Outputs of a shadow to leave out, by a pattern of their paths or names, such as '*/audit'
+    #[arg(long, value_name = "PATTERN,…", value_delimiter = ',', conflicts_with = "b")]
+    pub skip: Vec<String>,
     /// How much floats may differ, relative to their size
     #[arg(long, value_name = "NUMBER", default_value = "1e-9", value_parser = parse_tolerance)]
     pub rtol: f64,

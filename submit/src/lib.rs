@@ -163,6 +163,7 @@ fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
 }
 
 fn submit(common: Common, mut submission: Submission, started: Instant) -> Result<Exit, Failure> {
+    shadow::check_place_of_flag(&submission)?;
     let mut ignored_flags = submission.foreign.check(submission.is_jar())?;
     submission.conf.extend(submission.foreign.kerberos_settings());
     let mut application = application::of(&submission)?;

@@ -1,12 +1,14 @@
 //! `--shadow DIR`: a run that changes nothing outside of DIR. The supervisor and the engine enforce it; this starts them, and reports.
 
 use crate::application::{Application, Work};
+use crate::cli::Submission;
 use crate::display::plural;
 use crate::exit::{self, Exit, Failure};
 use clap::Args;
 use firesteel_shadow::{AllowedHost, Event, Orders, OutputKind, SUPERVISOR_FLAG, ShadowDirectory, now_ms};
 use rustix::fs::{FlockOperation, flock};
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::fs::{self, DirBuilder, File};
 use std::net::ToSocketAddrs;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
@@ -87,8 +89,15 @@ impl ShadowRun {
         DirBuilder::new().recursive(true).mode(0o700).create(directory.scratch()).map_err(unusable)?;
         let _ = fs::remove_file(directory.failure_file());
 
-        let earlier_events = directory.events().map_err(Failure::usage)?.len();
-        let job = if flags.is_reader { String::new() } else { application.resource.clone() };
+        let events = directory.events().map_err(Failure::usage)?;
+        let earlier_events = events.len();
+        let job = if flags.is_reader { String::new() } else { job_name(application) };
+        if has_ended_badly(&events, &job) {
+            exit::warn(
+                "an earlier run of this job has failed in this shadow, and what it wrote is still there",
+                "if the job appends, name a new directory",
+            );
+        }
         directory.note(&Event::Started { job, time_ms: now_ms() }).map_err(Failure::usage)?;
 
         let orders = Orders {
@@ -147,7 +156,7 @@ impl ShadowRun {
             };
         }
         if !self.quiet {
-            self.report(&outputs, outcome.is_ok() && refusals.is_empty());
+            self.report(&outputs, outcome.is_ok());
         }
 
         if outcome.is_err()
@@ -190,7 +199,11 @@ impl ShadowRun {
         if outputs.len() > OUTPUTS_SHOWN {
             exit::note(&format!("- and {} more", outputs.len() - OUTPUTS_SHOWN));
         }
-        if has_succeeded && !outputs.is_empty() {
+        if !has_succeeded {
+            exit::note(
+                "an error such as `Invalid cross-device link` or `Value too large` comes from the shadow: see the manual's page Shadow runs",
+            );
+        } else if !outputs.is_empty() {
             exit::note(&format!("when Spark has run the same job: firesteel compare {shown}"));
         }
     }
@@ -207,6 +220,44 @@ impl ShadowRun {
         let is_hindered = own.0 != 0 && output.is_absolute() && on_the_way.any(is_unprepared);
         output.ancestors().find(|above| is_hindered && above.is_dir())
     }
+}
+
+/// One script often serves many jobs, so its arguments are a part of the name.
+fn job_name(application: &Application) -> String {
+    let mut arguments = match &application.work {
+        Work::Program { program, .. } => program.arguments.clone(),
+        _ => Vec::new(),
+    };
+    firesteel_common::redact_arguments(&mut arguments);
+    [vec![application.resource.clone()], arguments].concat().join(" ")
+}
+
+/// Whether the last run of this job has written something, and has not succeeded.
+fn has_ended_badly(events: &[Event], name: &str) -> bool {
+    let is_its_start =
+        |event: &Event| matches!(event, Event::Started { job, .. } if job == name && !job.is_empty());
+    let Some(start) = events.iter().rposition(is_its_start) else { return false };
+    let own = || events[start + 1..].iter().take_while(|event| !matches!(event, Event::Started { .. }));
+    own().any(|event| matches!(event, Event::Wrote { .. }))
+        && !own().any(|event| matches!(event, Event::Ended { exit_code: 0, .. }))
+}
+
+/// Behind the script the flag would be the script's own, and the job would write to production.
+pub fn check_place_of_flag(submission: &Submission) -> Result<(), Failure> {
+    let is_flag =
+        |word: &OsString| word.to_str().is_some_and(|word| word.split('=').next() == Some("--shadow"));
+    if submission.shadow.directory.is_some() || !submission.words.iter().skip(1).any(is_flag) {
+        return Ok(());
+    }
+
+    let mistake = "--shadow stands behind the script, so this is no shadow run";
+    if submission.is_one_command {
+        return Err(Failure::usage(mistake).hint(
+            "write firesteel run --shadow DIR job.py; for a script's own flag of this name, use submit",
+        ));
+    }
+    exit::warn(mistake, "flags of submit stand before the script");
+    Ok(())
 }
 
 fn check_enforceable(application: &Application, is_local: bool) -> Result<(), Failure> {

@@ -133,3 +133,11 @@ impl ShadowDirectory {
         events.map_err(|source| ShadowError::Damaged { path, source })
     }
 }
+
+/// The one spelling of a path, as far as it exists.
+pub fn without_links(path: &Path) -> PathBuf {
+    let resolved = path
+        .ancestors()
+        .find_map(|above| Some(above.canonicalize().ok()?.join(path.strip_prefix(above).ok()?)));
+    resolved.as_deref().unwrap_or(path).components().collect()
+}

@@ -5,7 +5,7 @@ mod manifest;
 mod orders;
 mod process;
 
-pub use directory::{FORMAT, ShadowDirectory, ShadowError};
+pub use directory::{FORMAT, ShadowDirectory, ShadowError, without_links};
 pub use manifest::{Event, Output, OutputKind, Variation, now_ms};
 pub use orders::{AllowedHost, Orders, SUPERVISOR_FLAG};
 pub use process::Shadow;

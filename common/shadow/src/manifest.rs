@@ -26,6 +26,8 @@ pub enum Event {
     Varies {
         location: String,
         column: String,
+        /// From 0, for files that have no names of columns.
+        position: usize,
         variation: Variation,
     },
     /// `what` follows "the shadow run has refused".
@@ -52,7 +54,10 @@ pub struct Output {
     /// What a reader needs of the options and settings. None of them is a secret.
     pub options: BTreeMap<String, String>,
     pub settings: BTreeMap<String, String>,
+    /// Whether the result depends on the rows that were there, as for an append or a `MERGE`.
     pub is_append: bool,
+    /// Of a database's table that is appended to.
+    pub rows_before: Option<u64>,
     /// For a database's table or a topic: the Parquet files with the rows, below the shadow's directory.
     pub recording: Option<String>,
 }

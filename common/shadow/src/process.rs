@@ -26,6 +26,7 @@ struct Known {
     outputs: BTreeMap<String, Output>,
     /// Of all runs, by location and column.
     variations: BTreeMap<(String, String), Variation>,
+    written_in_run: BTreeSet<String>,
     /// What this run has noted. A stream would repeat it with each batch.
     noted: BTreeSet<String>,
 }
@@ -33,10 +34,15 @@ struct Known {
 impl Known {
     fn learn(&mut self, event: &Event) {
         match event {
+            Event::Started { .. } => self.written_in_run.clear(),
             Event::Wrote { output, .. } => {
+                // The job may have changed since an earlier run.
+                if self.written_in_run.insert(output.location.clone()) {
+                    self.variations.retain(|(location, _), _| *location != output.location);
+                }
                 self.outputs.insert(output.location.clone(), output.clone());
             }
-            Event::Varies { location, column, variation } => {
+            Event::Varies { location, column, variation, .. } => {
                 self.variations.insert((location.clone(), column.clone()), *variation);
             }
             _ => {}

@@ -80,6 +80,7 @@ def test_what_cannot_be_held_does_not_start(team, server):
         (team.line("", "--shadow=full"), "has other files"),
         (["run", "--shadow=../s", "/bin/true"], "a program is its own engine"),
         (["sql", "--shadow=../s", "-e", "SHOW SYNCS"], "statements of syncs"),
+        (["run", "../job.py", "--shadow", "../s"], "stands behind the script"),
         (["compare", "full"], "not the directory of a shadow run"),
     ]:
         done = team.command(*words)
@@ -108,9 +109,55 @@ def test_one_report_for_a_pipeline(team):
 
     report = team.compare("--page=../report.html")
     assert [job["verdict"] for job in report["jobs"]] == ["different", "different", "failed"]
-    outputs = {output["name"].rpartition("/")[2]: output["comparison"] for output in report["outputs"]}
+    outputs = {output["name"].rpartition("/")[2]: output["comparison"] for output in report["outputs"][:-1]}
     skipped = {name: [column["name"] for column in found["not_compared"]] for name, found in outputs.items()}
     assert skipped == {"stamped": ["at", "token"], "filtered": [], "groups": ["last", "text"], "appended": []}
-    assert [output["verdict"] for output in report["outputs"]] == ["same", "different", "same", "different"]
+    assert [output["verdict"] for output in report["outputs"]] == [
+        "same",
+        "different",
+        "same",
+        "different",
+        "not compared",
+    ]
     assert outputs["filtered"]["rows"]["only_in_a"]["examples"] == [{"id": "2", "k": "0"}]
     assert "or its rows are there twice" in (team.home / "report.html").read_text()
+
+
+def test_no_difference_is_missed_and_none_is_made_up(team):
+    (team.work / "disk").mkdir()
+    (team.work / "link").symlink_to("disk")
+    job = """
+        import glob, shutil
+        from pyspark.ml.feature import StringIndexer
+        n = int(open("../number").read())
+        stamped = numbers(0, 3).withColumn("at", F.current_timestamp())
+
+        stamped.write.mode("append").csv("link//linked")
+        stamped.write.parquet("tmp")
+        os.rename("tmp", "renamed")
+        stamped.createTempView("changes")
+        sql("MERGE INTO merged t USING changes c ON t.id = c.id WHEN NOT MATCHED THEN INSERT *")
+        StringIndexer(inputCol="k", outputCol="index").fit(numbers(0, 3)).save("model")
+
+        sql(f"SELECT IF(date'2000-01-01' < current_timestamp(), {n}L, 0) AS amount").write.parquet("chosen")
+        sql(f"SELECT 1 AS id, IF({n} = 1, '', NULL) AS text").write.csv("empty")
+        sql(f"SELECT 1 AS id, IF({n} = 1, '1', '01') AS month").write.partitionBy("month").parquet("months")
+        os.mkdir("moved")
+        for format, target in [("parquet", "moved"), ("json", "report.json")]:
+            numbers(0, 2).withColumn("k", F.lit(n)).coalesce(1).write.save("staged", format)
+            shutil.move(glob.glob("staged/part-*")[0], target)
+            shutil.rmtree("staged")
+    """
+    team.run("""sql("CREATE TABLE merged (id long, k int, at timestamp) USING delta")
+numbers(0, 2).write.parquet("old")""")
+    (team.home / "number").write_text("1")
+    team.shadow(job + """    numbers(0, 0).write.mode("append").parquet("old")""")
+    (team.home / "number").write_text("2")
+    team.run(job)
+
+    verdicts = {output["name"].rpartition("/")[2]: output["verdict"] for output in team.compare()["outputs"]}
+    assert verdicts == {
+        **dict.fromkeys(["linked", "renamed", "merged"], "same"),
+        **dict.fromkeys(["chosen", "empty", "months", "moved", "report.json"], "different"),
+        "old": "not compared",
+    }

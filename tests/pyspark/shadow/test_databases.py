@@ -37,6 +37,10 @@ def test_rows_are_recorded(team, state):
     """
     team.prove(job, ["replaced", "created", "appended"], state)
 
+    with database.connect() as connection:
+        database.execute(connection, "INSERT INTO appended VALUES (9, 9)")
+    assert "production has added 3" in team.compare("--skip=replaced,created")["outputs"][0]["reason"]
+
 
 def test_other_changes_are_refused(team, state):
     before = state()

@@ -28,7 +28,7 @@ def test_files_and_the_warehouse(team, root):
     """)
     job = f"""
         numbers(10, 13).write.mode("overwrite").partitionBy("k").parquet("{root}/replaced")
-        numbers(10, 13).write.mode("append").partitionBy("k").parquet("{root}/appended")
+        numbers(10, 13).write.mode("append").partitionBy("k").parquet("{root}//appended/")
         numbers(10, 11).write.option("partitionOverwriteMode", "dynamic").parquet("{root}/dynamic", "overwrite", "k")
         numbers(0, 0).write.csv("{root}/empty", header=True)
         spark.sparkContext.parallelize(["a", "b"], 2).saveAsTextFile("{root}/lines")

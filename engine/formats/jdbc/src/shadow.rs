@@ -51,6 +51,13 @@ impl JdbcOptions {
         self.endpoint.is_shadowed() && !matches!(mode, Mode::Change(_)) && !self.write.merges_duplicates()
     }
 
+    /// So that a comparison can tell how many rows production has appended.
+    pub async fn count_rows(&self) -> Result<u64> {
+        let table = self.table()?.sql(self.endpoint.dialect);
+        let mut client = self.endpoint.connect().await?;
+        Ok(client.number(&format!("SELECT count(*) FROM {table}")).await?.unsigned_abs())
+    }
+
     /// The real table lacks the rows that the shadow has recorded for it, so a read would give wrong ones.
     pub fn check_not_recorded(&self) -> Result<()> {
         let Some(shadow) = Shadow::current() else { return Ok(()) };

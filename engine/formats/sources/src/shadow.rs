@@ -1,7 +1,7 @@
 //! What formats need of a shadow run.
 
 use crate::SourceError;
-use firesteel_shadow::{Shadow, ShadowError};
+use firesteel_shadow::{Shadow, ShadowError, without_links};
 
 /// `read_only_sql_transaction`
 pub const REFUSED_STATE: &str = "25006";
@@ -14,13 +14,21 @@ pub fn refuse(what: impl FnOnce() -> String, way_out: &str) -> Result<(), Source
     }
 }
 
-/// The form in which the manifest has a location: a path for a local file, no login, and no slash at the end.
+/// The one spelling that the manifest has of a location: without a login, links, or slashes that are doubled or at the end.
 pub fn plain_location(location: &str) -> String {
-    let plain = match location.strip_prefix("file:") {
-        Some(path) => format!("/{}", path.trim_start_matches('/')),
-        None => firesteel_common::redacted(location).into_owned(),
-    };
-    plain.trim_end_matches('/').to_owned()
+    let local = location.strip_prefix("file:").map(|path| format!("/{path}"));
+    if let Some(path) = local.as_deref().or(location.starts_with('/').then_some(location)) {
+        return without_links(path.as_ref()).to_string_lossy().into_owned();
+    }
+
+    let url = firesteel_common::redacted(location);
+    match url.split_once("://") {
+        Some((scheme, rest)) => format!(
+            "{scheme}://{}",
+            Vec::from_iter(rest.split('/').filter(|name| !name.is_empty())).join("/")
+        ),
+        None => url.into_owned(),
+    }
 }
 
 impl From<ShadowError> for SourceError {

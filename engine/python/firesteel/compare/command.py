@@ -18,7 +18,9 @@ READER_HINT = "--format and --option, as in --option sep=';' or --option multiLi
 
 def answer(request: dict[str, Any]) -> own_command.Report:
     tolerance = Tolerance(request["rtol"], request["atol"])
-    options = CompareOptions(request["key"], request["ignore"], tolerance, request["format"], dict(request["option"]))
+    options = CompareOptions(
+        request["key"], request["ignore"], tolerance, request["format"], dict(request["option"]), request["skip"]
+    )
     if request["shadow"]:
         return _answer_for_shadow(request["shadow"], options)
 

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import fnmatch
 from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
 
+from pyspark.errors import PySparkException
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 from pyspark.sql.types import ArrayType
@@ -16,6 +18,7 @@ from firesteel.compare.tables import Table, locate, open_tables
 from firesteel.compare.values import groupable, groupable_type
 from firesteel.own_command import CommandError
 
+FAILURES = (CommandError, PySparkException, OSError)
 # An array with the variation `element_order` is sorted, and then compared.
 NOT_COMPARABLE = {
     "clock": "it is made from the time of the run",
@@ -31,16 +34,25 @@ class CompareOptions:
     tolerance: Tolerance = field(default_factory=Tolerance)
     format: str | None = None
     reader_options: dict[str, str] = field(default_factory=dict)
+    # Patterns of the outputs of a shadow that are left out.
+    skip: list[str] = field(default_factory=list)
     # Why a column differs from run to run, by its name: a `Variation` of the manifest.
     variations: dict[str, str] = field(default_factory=dict)
     # Whether B has only the rows that were appended, so that A may have more.
     is_part: bool = False
+
+    def skips(self, output: str) -> bool:
+        return any(fnmatch.fnmatchcase(output, form) for pattern in self.skip for form in (pattern, f"*/{pattern}"))
 
     def for_columns_of(self, a: Table, b: Table) -> CompareOptions:
         """Among many tables, `--key` and `--ignore` count for those that have the columns."""
         names = {name.lower() for table in (a, b) if table.frame is not None for name in table.frame.columns}
         key = self.key if all(name.lower() in names for name in self.key) else []
         return replace(self, key=key, ignore=[name for name in self.ignore if name.lower() in names])
+
+
+def cause_of(error: Exception) -> str:
+    return str(error).strip().partition("\n")[0]
 
 
 def compare_tables(

@@ -29,10 +29,13 @@ class Output:
     options: dict[str, str]
     settings: dict[str, str]
     is_append: bool
+    rows_before: int | None
     recording: str | None
     source_line: str
     # The last one that has written it.
     run: Run
+    # The first one.
+    first_run: Run
     # Why a column differs from run to run, by its name.
     variations: dict[str, str]
 
@@ -47,6 +50,20 @@ class Manifest:
     runs: dict[str, Run] = field(default_factory=dict)
     # By name. Checkpoints are among them.
     outputs: dict[str, Output] = field(default_factory=dict)
+
+    def run_at(self, time_ms: float) -> Run | None:
+        """The job that has written a file of this time."""
+        return max(
+            (run for run in self.runs.values() if run.started_ms <= time_ms),
+            key=lambda run: run.started_ms,
+            default=None,
+        )
+
+    def variations_in(self, run: Run | None) -> dict[str, str]:
+        """For a table that a job has moved to its place: what is known of the tables that it has written."""
+        own = [output for output in self.outputs.values() if output.run is run]
+        named = {name: how for output in own for name, how in output.variations.items()}
+        return {name: how for name, how in named.items() if len(own) == 1 or not name.startswith("_c")}
 
     def is_written(self, path: str) -> bool:
         return any(is_within(path, output.location) for output in self.outputs.values())
@@ -79,13 +96,24 @@ def parse(lines: Iterable[str]) -> Manifest:
                 event["peak_memory_bytes"],
             )
         elif kind == "varies":
-            variations.setdefault(event["location"], {})[event["column"]] = event["variation"]
+            # A CSV file without a header has such names.
+            for name in (event["column"], f"_c{event['position']}"):
+                variations[event["location"]][name] = event["variation"]
         elif kind == "wrote":
             del event["time_ms"]
-            output = Output(**event, run=run, variations=variations.setdefault(event["location"], {}))
-            # A deletion through Hadoop's `FileSystem` says nothing of the format.
-            earlier = manifest.outputs.get(output.name)
-            if earlier and not output.format:
-                output.format, output.options = earlier.format, earlier.options
+            output = Output(**event, run=run, first_run=run, variations=variations.setdefault(event["location"], {}))
+            if earlier := manifest.outputs.get(output.name):
+                _follow(output, earlier)
             manifest.outputs[output.name] = output
     return manifest
+
+
+def _follow(output: Output, earlier: Output) -> None:
+    output.first_run = earlier.first_run
+    output.is_append &= earlier.is_append
+    # The job may have changed since an earlier run.
+    if earlier.run is not output.run:
+        output.variations.clear()
+    # A deletion through Hadoop's `FileSystem` says nothing of the format.
+    if not output.format:
+        output.format, output.options = earlier.format, earlier.options

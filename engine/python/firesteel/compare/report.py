@@ -9,7 +9,15 @@ import os
 import unicodedata
 from dataclasses import dataclass, field
 
-from firesteel.compare.results import ChangedColumn, Comparison, JobResult, ShadowResult, TableSummary, UnmatchedRows
+from firesteel.compare.results import (
+    ChangedColumn,
+    Comparison,
+    JobResult,
+    OutputResult,
+    ShadowResult,
+    TableSummary,
+    UnmatchedRows,
+)
 from firesteel.terminal import counted, printable
 
 JSON_VERSION = 1
@@ -19,6 +27,7 @@ MAX_TABLE_WIDTH = 120
 # Of a guessed key, which may be most of a row.
 MAX_KEY_COLUMNS_SHOWN = 4
 MAX_OTHER_FILES_SHOWN = 20
+VARYING_CAUSES = "Python's clock, dropDuplicates and ties in row_number differ between runs of Spark too; --ignore leaves a column out."
 SHADOW_TITLES = {
     "same": "The shadow's outputs are the same as the real ones",
     "different": "The shadow's outputs differ from the real ones",
@@ -139,14 +148,18 @@ def _job_sentences(job: JobResult) -> list[str]:
     return sentences + [f"Its input {path} has changed since the shadow run." for path in job.changed_inputs]
 
 
+def _output_row(output: OutputResult) -> list[str]:
+    compared = output.comparison
+    left_out = len(compared.not_compared) if compared and output.verdict == "same" else 0
+    verdict = f"same, but for {counted(left_out, 'column')}" if left_out else output.verdict
+    return [output.name, verdict, f"{compared.b.rows:,}" if compared else "", output.source_line or output.job]
+
+
 def _shadow_sections(found: ShadowResult) -> list[Section]:
     jobs = [["job", "verdict", "CPU time", "peak memory"], *map(_job_row, found.jobs)]
     sections = [Section(SHADOW_TITLES[found.verdict], table=jobs)]
 
-    outputs = [
-        [o.name, o.verdict, f"{o.comparison.b.rows:,}" if o.comparison else "", o.source_line or o.job]
-        for o in found.outputs
-    ]
+    outputs = [_output_row(output) for output in found.outputs]
     if outputs:
         sections.append(Section("Outputs", table=[["output", "verdict", "rows", "written by"], *outputs]))
     else:
@@ -166,6 +179,8 @@ def _shadow_sections(found: ShadowResult) -> list[Section]:
                 sentences.append(
                     "A job that appends has to run in the shadow before Spark runs it, or its rows are there twice."
                 )
+            elif output.verdict == "different" and compared.a.rows == compared.b.rows:
+                sentences.append(VARYING_CAUSES)
             details = [dataclasses.replace(section, is_detail=True) for section in _table_sections(compared)[1:]]
             sections += [Section(title, sentences), *details]
 

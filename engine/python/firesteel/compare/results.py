@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+NO_REAL_OUTPUT = "there is no real one; has Spark run this job?"
+
 
 @dataclass(frozen=True)
 class Tolerance:
@@ -86,7 +88,6 @@ class OutputResult:
     """One output of a shadow."""
 
     name: str
-    # Empty for a file that a job's own code has written.
     job: str
     source_line: str
     verdict: str = "not compared"

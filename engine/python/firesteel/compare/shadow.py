@@ -7,55 +7,55 @@ runs outside.
 from __future__ import annotations
 
 import dataclasses
-import filecmp
-import itertools
 import json
-import os
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from pyspark.errors import PySparkException
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
-from firesteel.compare.comparison import CompareOptions, compare_opened, compare_tables
-from firesteel.compare.manifest import Manifest, Output, Run
-from firesteel.compare.results import JobResult, OtherFile, OutputResult, ShadowResult, TableSummary
-from firesteel.compare.tables import EXTENSIONS, Location, Table, exists, find_floats, locate, open_table
+from firesteel.compare import own_files
+from firesteel.compare.comparison import FAILURES, CompareOptions, cause_of, compare_opened
+from firesteel.compare.manifest import Manifest, Output, Run, is_within
+from firesteel.compare.results import NO_REAL_OUTPUT, Comparison, JobResult, OutputResult, ShadowResult, TableSummary
+from firesteel.compare.tables import Location, Table, exists, find_floats, is_file, locate, open_table
 from firesteel.own_command import CommandError
+from firesteel.terminal import counted
 
 # Of an input, when it is asked whether that has changed.
 MAX_FILES_LOOKED_AT = 10_000
-# Files of these formats are compared as tables if the job's own code has written them. JSON and text are mostly logs and settings.
-TABLE_FORMATS = {"parquet", "orc", "avro", "csv"}
-# So the dates of an export are those that were read.
-EXPORT_SETTINGS = {f"spark.sql.parquet.{kind}RebaseModeInWrite": "CORRECTED" for kind in ("datetime", "int96")}
-CACHES = {".cache", ".firesteel", ".dropped", ".git"}
-NO_REAL_OUTPUT = "there is no real one; has Spark run this job?"
-FAILURES = (CommandError, PySparkException, OSError)
+WRONG_ORDER = (
+    "the real table has not changed since the shadow run; a job that appends or merges has to run in the shadow first"
+)
+# So the dates of an export are those that were read, and month=01 differs from month=1.
+SETTINGS = {
+    **{f"spark.sql.parquet.{kind}RebaseModeInWrite": "CORRECTED" for kind in ("datetime", "int96")},
+    "spark.sql.sources.partitionColumnTypeInference.enabled": "false",
+}
 
 
 def session(manifest: Manifest) -> SparkSession:
     builder = SparkSession.builder
-    for settings in [*(output.settings for output in manifest.outputs.values()), EXPORT_SETTINGS]:
+    for settings in [*(output.settings for output in manifest.outputs.values()), SETTINGS]:
         builder = builder.config(map=dict(settings))
     return builder.getOrCreate()
 
 
-def _compared(manifest: Manifest) -> Iterator[tuple[str, Output]]:
-    """Each with the name of its export. What a failed run has written is only a part."""
+def _exported_outputs(manifest: Manifest, options: CompareOptions) -> Iterator[tuple[str, Output]]:
+    """Each with the name of its export."""
+    models = own_files.model_directories(output.location for output in manifest.outputs.values())
     for number, output in enumerate(manifest.outputs.values()):
-        if output.kind != "checkpoint" and output.run.exit_code == 0:
+        if (
+            output.kind != "checkpoint"
+            and not options.skips(output.name)
+            and not any(is_within(output.location, model) for model in models)
+        ):
             yield str(number), output
 
 
-def _cause(error: Exception) -> str:
-    return str(error).strip().partition("\n")[0]
-
-
 def _open(spark: SparkSession, output: Output, options: CompareOptions) -> Table | None:
-    """`None` if there is no such table."""
+    """`None` if there is no such table. A marker file is none."""
     if output.table:
         is_there = spark.catalog.tableExists(output.table)
         return open_table(spark, Location(output.table, "table"), {}) if is_there else None
@@ -63,6 +63,9 @@ def _open(spark: SparkSession, output: Output, options: CompareOptions) -> Table
     path = f"file:{output.location}" if output.location.startswith("/") else output.location
     if not exists(spark, path):
         return None
+    if not output.format and not own_files.is_data_file(path) and is_file(spark, path):
+        return None
+
     location = locate(spark, path, output.format or options.format)
     defaults = {"sep": ",", "header": "false"} if location.format == "csv" else {}
     written = {"sep" if name == "delimiter" else name: value for name, value in output.options.items()}
@@ -72,12 +75,12 @@ def _open(spark: SparkSession, output: Output, options: CompareOptions) -> Table
 
 
 def export(spark: SparkSession, manifest: Manifest, exports: Path, options: CompareOptions) -> None:
-    for name, output in _compared(manifest):
-        if not output.recording:
+    for name, output in _exported_outputs(manifest, options):
+        if not output.recording and output.run.exit_code == 0:
             try:
                 about = _export(_open(spark, output, options), exports / name)
             except FAILURES as error:
-                about = {"error": _cause(error)}
+                about = {"error": cause_of(error)}
             (exports / f"{name}.json").write_text(json.dumps(about))
 
 
@@ -132,12 +135,16 @@ def _in_real_types(real: DataFrame, sent: DataFrame) -> tuple[DataFrame, DataFra
     return real.select(*[real[real.columns.index(field.name)] for field in partners if field]), sent.select(*columns)
 
 
-def _compare_output(spark: SparkSession, output: Output, export: Path, options: CompareOptions) -> OutputResult | None:
+def _compare_output(
+    spark: SparkSession, manifest: Manifest, output: Output, export: Path, options: CompareOptions
+) -> OutputResult | None:
     """`None` for what neither side has, such as a temporary directory."""
     result = OutputResult(output.name, output.run.job, output.source_line)
-    options = dataclasses.replace(
-        options, variations=output.variations, is_part=bool(output.recording and output.is_append)
-    )
+    if output.run.exit_code != 0:
+        return dataclasses.replace(result, reason="the run that has written it has failed, so it may be incomplete")
+
+    variations = output.variations if output.format else manifest.variations_in(output.run)
+    options = dataclasses.replace(options, variations=variations, is_part=bool(output.recording and output.is_append))
     try:
         if output.recording:
             real, own = _recorded(spark, output)
@@ -150,10 +157,28 @@ def _compare_output(spark: SparkSession, output: Output, export: Path, options: 
         if real.summary.format == own.summary.format == "csv":
             find_floats([real, own])
         result.comparison = compare_opened(real, own, options.for_columns_of(real, own))
-        result.verdict = result.comparison.verdict
+        result.reason = (
+            _doubt(spark, output, result.comparison) if output.is_append and result.comparison.verdict == "same" else ""
+        )
+        result.verdict = "not compared" if result.reason else result.comparison.verdict
     except FAILURES as error:
-        result.reason = _cause(error)
+        result.reason = cause_of(error)
     return result
+
+
+def _doubt(spark: SparkSession, output: Output, found: Comparison) -> str:
+    """Why equal rows prove nothing about an append or a merge. Empty if they do."""
+    since_ms = output.first_run.started_ms
+    if not output.recording:
+        return WRONG_ORDER if _has_changed(spark, output.location, since_ms) is False else ""
+
+    if output.kind == "topic":
+        messages = spark.read.options(**output.options).load(format=output.format)
+        added = messages.filter(f"unix_millis(timestamp) >= {since_ms}").count()
+    else:
+        added = found.a.rows - (output.rows_before or 0)
+    counts = f"the shadow has recorded {counted(found.b.rows, 'row')}, all of which are real, but production has added {added:,} since"
+    return "" if added == found.b.rows else counts
 
 
 def _one_sided(result: OutputResult, is_real: bool, is_in_shadow: bool) -> OutputResult | None:
@@ -164,7 +189,9 @@ def _one_sided(result: OutputResult, is_real: bool, is_in_shadow: bool) -> Outpu
     return dataclasses.replace(result, reason=NO_REAL_OUTPUT) if is_in_shadow else None
 
 
-def _has_changed(spark: SparkSession, location: str, since_ms: int) -> bool:
+def _has_changed(spark: SparkSession, location: str, since_ms: int) -> bool | None:
+    """`None` if that cannot be told."""
+
     def times(statuses: Any) -> Iterator[int]:
         for status in statuses or []:
             yield from (
@@ -174,78 +201,33 @@ def _has_changed(spark: SparkSession, location: str, since_ms: int) -> bool:
     try:
         path = spark._jvm.org.apache.hadoop.fs.Path(f"file:{location}" if location.startswith("/") else location)
         files = path.getFileSystem(spark._jsc.hadoopConfiguration())
-        return any(time > since_ms for time in itertools.islice(times(files.globStatus(path)), MAX_FILES_LOOKED_AT))
-    except Exception:  # noqa: BLE001 (this only explains a difference, and an input may be no file at all)
-        return False
-
-
-def _own_paths(manifest: Manifest, disk: Path) -> Iterator[str]:
-    """The real paths of what the jobs' own code has written: files, and tables that it has moved to their place."""
-
-    def is_own(directory: str, name: str) -> bool:
-        return not name.startswith("_") and name not in CACHES and not manifest.is_written(f"{directory}/{name}")
-
-    for directory, children, names in os.walk(disk):
-        real = directory[len(str(disk)) :]
-        if "_SUCCESS" in names and os.path.isfile(f"{directory}/_SUCCESS"):
-            children.clear()
-            yield real
-            continue
-
-        children[:] = sorted(name for name in children if is_own(real, name))
-        for name in sorted(names):
-            # The marker of a deleted file is a device.
-            if is_own(real, name) and not name.startswith(".") and os.path.isfile(f"{directory}/{name}"):
-                yield f"{real}/{name}"
-
-
-def _compare_own_files(
-    spark: SparkSession, manifest: Manifest, disk: Path, options: CompareOptions, found: ShadowResult
-) -> None:
-    for path in _own_paths(manifest, disk):
-        own = f"{disk}{path}"
-        is_same = os.path.isfile(path) and os.access(path, os.R_OK) and filecmp.cmp(path, own, shallow=False)
-        is_table = os.path.isfile(path) and EXTENSIONS.get(path.rpartition(".")[2].lower()) in TABLE_FORMATS
-        if not is_table and not os.path.isdir(own):
-            state = "same bytes" if is_same else "other bytes" if os.path.exists(path) else "no real file"
-            found.other_files.append(OtherFile(path, state))
-            continue
-
-        result = OutputResult(path, "", "", "same")
-        try:
-            if not os.path.exists(path):
-                raise CommandError(NO_REAL_OUTPUT)
-            if not is_same:
-                result.comparison = compare_tables(spark, f"file:{path}", f"file:{own}", options, lenient=True)
-                result.verdict = result.comparison.verdict
-        except FAILURES as error:
-            result.verdict, result.reason = "not compared", _cause(error)
-        found.outputs.append(result)
+        for number, time in enumerate(times(files.globStatus(path))):
+            # Object stores tell whole seconds.
+            if time >= (since_ms if location.startswith("/") else since_ms // 1000 * 1000):
+                return True
+            if number == MAX_FILES_LOOKED_AT:
+                return None
+    except Exception:  # noqa: BLE001 (an input may be no file at all)
+        return None
+    return False
 
 
 def compare_outputs(
     spark: SparkSession, manifest: Manifest, directory: Path, exports: Path, options: CompareOptions
 ) -> ShadowResult:
     found = ShadowResult()
-    for name, output in _compared(manifest):
-        found.outputs += filter(None, [_compare_output(spark, output, exports / name, options)])
-    _compare_own_files(spark, manifest, directory / "disk", options, found)
+    for name, output in _exported_outputs(manifest, options):
+        found.outputs += filter(None, [_compare_output(spark, manifest, output, exports / name, options)])
+    own_files.compare(spark, manifest, directory / "disk", options, found)
 
     for run in manifest.runs.values():
         own = [output for output in found.outputs if output.job == run.job]
-        differing = [output for output in own if output.verdict == "different"]
-        inputs = [location for location in dict.fromkeys(run.inputs) if differing and not manifest.is_written(location)]
+        differs = any(output.verdict == "different" for output in own)
+        inputs = [location for location in dict.fromkeys(run.inputs) if differs and not manifest.is_written(location)]
         changed = [location for location in inputs if _has_changed(spark, location, run.started_ms)]
+        verdict = _verdict(run, own, changed)
         found.jobs.append(
-            JobResult(
-                run.job,
-                _verdict(run, own, changed),
-                run.exit_code,
-                run.cpu_ms,
-                run.peak_memory_bytes,
-                run.refusals,
-                changed,
-            )
+            JobResult(run.job, verdict, run.exit_code, run.cpu_ms, run.peak_memory_bytes, run.refusals, changed)
         )
     return found
 

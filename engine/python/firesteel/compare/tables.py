@@ -33,9 +33,9 @@ EXTENSIONS = {
 # As `saveAsTextFile` names its files.
 RDD_PART = re.compile(r"part-[0-9]+(\.gz|\.bz2)?$")
 SEPARATORS = ",;\t|"
-# A lenient reader drops what it cannot parse, and with it the differences there.
+# A lenient reader drops what it cannot parse, and with it the differences there. By default it also takes "" for NULL.
 STRICT_OPTIONS = {
-    "csv": {"mode": "FAILFAST", "multiLine": "true", "enforceSchema": "false"},
+    "csv": {"mode": "FAILFAST", "multiLine": "true", "enforceSchema": "false", "nullValue": "\0"},
     "json": {"mode": "FAILFAST"},
 }
 # How Spark writes a float.
@@ -62,6 +62,11 @@ class Table:
 def exists(spark: SparkSession, name: str) -> bool:
     path = spark._jvm.org.apache.hadoop.fs.Path(name)
     return bool(path.getFileSystem(spark._jsc.hadoopConfiguration()).exists(path))
+
+
+def is_file(spark: SparkSession, name: str) -> bool:
+    path = spark._jvm.org.apache.hadoop.fs.Path(name)
+    return bool(path.getFileSystem(spark._jsc.hadoopConfiguration()).getFileStatus(path).isFile())
 
 
 def locate(spark: SparkSession, name: str, format_name: str | None) -> Location:

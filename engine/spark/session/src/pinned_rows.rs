@@ -62,13 +62,14 @@ impl StatementContext<'_> {
         let mut all = lock(&all.0);
         let Some(Pinned { order, caches }) = all.get_mut(&plan_id) else { return Ok(rows) };
 
-        let keep = |plan| {
+        let keep = |plan: LogicalPlan| {
             if let Some((scan, _)) = caches.last().filter(|(_, cache)| has_types_of(cache.as_ref(), &plan)) {
                 return Ok(scan.clone());
             }
 
             let name = format!("statement input {}", plan_id.unsigned_abs());
-            let (scan, cache) = self.cached_scan(&name, plan)?;
+            let (scan, cache) = self.cached_scan(&name, plan.clone())?;
+            self.note_pinned(&plan, &scan);
             caches.push((scan.clone(), cache));
             Ok(scan)
         };

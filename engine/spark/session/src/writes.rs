@@ -29,6 +29,7 @@ pub(crate) enum InsertKind {
 impl StatementContext<'_> {
     /// Runs a write to its end.
     pub fn save(&self, write: Write) -> Result<(), Condition> {
+        self.note_mode(write.mode);
         let path = match &write.target {
             WriteTarget::Insert(_) => return self.insert(write, InsertKind::Sql),
             WriteTarget::Path(path) => Some(path.clone()),
@@ -72,6 +73,7 @@ impl StatementContext<'_> {
 
     /// `saveAsTable`. A temporary view of the same name is in nobody's way.
     pub(crate) fn save_table(&self, mut new: TableDefinition, mode: SaveMode) -> Result<(), Condition> {
+        self.note_mode(mode);
         let old = self.find_stored(&new.name)?;
         if mode == SaveMode::Append && names_hive(&new) && old.as_ref().is_some_and(Table::is_hive_serde) {
             new.format = None;
@@ -149,6 +151,7 @@ impl StatementContext<'_> {
         let WriteTarget::Insert(target) = write.target.clone() else {
             return Err(invalid_plan("an insert needs a table"));
         };
+        self.note_mode(write.mode);
         let entry = self.table(&target.table)?;
         let connector = self.connector_to_write(&entry, "INSERT")?;
         let table = connector.open(Table::clone(&entry));

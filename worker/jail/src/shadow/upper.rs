@@ -1,7 +1,7 @@
 //! What is put into the upper layer before the overlays are mounted. While they are, it must not be touched.
 
 use super::overlays::below;
-use firesteel_shadow::{Event, Orders, OutputKind, ShadowDirectory};
+use firesteel_shadow::{Event, Orders, OutputKind, ShadowDirectory, without_links};
 use rustix::fs::{Access, CWD, FileType, Mode};
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 const PLACEHOLDERS: &str = "placeholders";
+const LOG_BYTES_MAX: u64 = 256 << 20;
 /// What a user namespace shows for all other users and groups.
 const OVERFLOW_ID: u32 = 65534;
 
@@ -52,14 +53,6 @@ fn outputs_on_disk(shadow: &ShadowDirectory) -> io::Result<BTreeMap<PathBuf, Sys
         }
     }
     Ok(outputs)
-}
-
-/// As far as it exists.
-fn without_links(path: &Path) -> PathBuf {
-    let resolved = path
-        .ancestors()
-        .find_map(|above| Some(above.canonicalize().ok()?.join(path.strip_prefix(above).ok()?)));
-    resolved.map_or_else(|| path.to_owned(), |resolved| resolved.components().collect())
 }
 
 struct Upper<'a> {
@@ -104,10 +97,20 @@ impl Upper<'_> {
         Ok(())
     }
 
+    fn is_unmapped(&self, real: &fs::Metadata) -> bool {
+        self.is_restricted && [real.uid(), real.gid()].contains(&OVERFLOW_ID)
+    }
+
     fn is_foreign(&self, directory: &Path) -> bool {
-        let is_unmapped =
-            |real: fs::Metadata| real.is_dir() && [real.uid(), real.gid()].contains(&OVERFLOW_ID);
-        self.is_restricted && fs::metadata(directory).is_ok_and(is_unmapped)
+        fs::metadata(directory).is_ok_and(|real| real.is_dir() && self.is_unmapped(&real))
+    }
+
+    /// The one kind of file that jobs change in place. All files would be too much to copy.
+    fn is_foreign_log(&self, path: &Path) -> bool {
+        path.extension().is_some_and(|extension| extension == "log")
+            && fs::symlink_metadata(path)
+                .is_ok_and(|real| real.is_file() && real.len() <= LOG_BYTES_MAX && self.is_unmapped(&real))
+            && rustix::fs::access(path, Access::READ_OK | Access::WRITE_OK).is_ok()
     }
 
     /// The kernel cannot copy a directory of another user or group into the upper layer, so nothing below it could be written. This
@@ -131,6 +134,9 @@ impl Upper<'_> {
                     fs::create_dir_all(below(&self.disk, &path))?;
                 }
                 self.adopt_below(&path)?;
+            } else if self.is_foreign_log(&path) && !self.covers(&path) {
+                fs::create_dir_all(below(&self.disk, directory))?;
+                fs::copy(&path, below(&self.disk, &path))?;
             }
         }
         Ok(())

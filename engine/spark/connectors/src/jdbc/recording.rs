@@ -43,6 +43,12 @@ pub fn record_rows(
         _ => false,
     };
 
+    let rows_before = match recorded(shadow, &location) {
+        Some(earlier) => earlier.rows_before,
+        None if is_append => Some(cx.wait(parsed.count_rows())?.map_err(condition)?),
+        None => None,
+    };
+
     let plain = without_password(given);
     let options = without_secrets(plain.iter().filter(|(name, _)| READER_OPTIONS.contains(&name.as_str())));
     let format = Some(FORMAT.to_owned());
@@ -50,6 +56,14 @@ pub fn record_rows(
         cx,
         shadow,
         input,
-        Output { kind: OutputKind::Database, location, format, options, is_append, ..Output::default() },
+        Output {
+            kind: OutputKind::Database,
+            location,
+            format,
+            options,
+            is_append,
+            rows_before,
+            ..Output::default()
+        },
     )
 }

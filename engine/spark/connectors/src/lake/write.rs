@@ -547,6 +547,7 @@ pub fn begin_lake(
         firesteel_shadow::Output {
             format: Some(format.to_owned()),
             table: name,
+            is_append: ["MERGE", "UPDATE", "DELETE"].contains(&operation),
             ..firesteel_shadow::Output::files(table.location())
         }
     })?;

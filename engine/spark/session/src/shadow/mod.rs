@@ -4,12 +4,14 @@ mod variations;
 
 use crate::context::StatementContext;
 use crate::extensions::lock;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::LogicalPlan;
-use firesteel_shadow::{Event, Output, OutputKind, Shadow, ShadowError};
+use firesteel_shadow::{Event, Output, OutputKind, Shadow, ShadowError, Variation};
 use firesteel_sources::shadow::{REFUSED_STATE, plain_location};
-use firesteel_spark_tree::{Condition, Options};
+use firesteel_spark_tree::{Condition, Options, SaveMode};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The options of a write that a reader of its files needs too.
 const READER_OPTIONS: [&str; 8] =
@@ -25,9 +27,14 @@ const PLACE_SETTINGS: [&str; 7] = [
     "fs.",
 ];
 
-/// The output that a statement is writing.
+/// What is known of a statement's write.
 #[derive(Default)]
-struct CurrentOutput(Mutex<Option<String>>);
+struct Writing {
+    location: Mutex<Option<String>>,
+    is_append: AtomicBool,
+    /// The variations of the columns of rows that it has pinned, by the names of their scan and of the column.
+    pinned: Mutex<BTreeMap<(String, String), Variation>>,
+}
 
 /// A write that the manifest does not know would not be compared, so it fails.
 fn unnoted(error: ShadowError) -> Condition {
@@ -59,6 +66,13 @@ impl StatementContext<'_> {
         locations.try_for_each(|location| shadow.note(&Event::Read { location })).map_err(unnoted)
     }
 
+    /// Before the connector notes the output.
+    pub(crate) fn note_mode(&self, mode: SaveMode) {
+        if Shadow::current().is_some() {
+            self.extensions.get::<Writing>().is_append.store(mode == SaveMode::Append, Ordering::Relaxed);
+        }
+    }
+
     /// Before plain files are written.
     pub fn note_files(&self, path: &str, format: &str, options: &Options) -> Result<(), Condition> {
         self.note_output(|| {
@@ -72,11 +86,15 @@ impl StatementContext<'_> {
     pub fn note_output(&self, output: impl FnOnce() -> Output) -> Result<(), Condition> {
         let Some(shadow) = Shadow::current() else { return Ok(()) };
         let mut output = output();
-        output.location = plain_location(&output.location);
+        if output.recording.is_none() {
+            output.location = plain_location(&output.location);
+            output.is_append |= self.stream_events.is_some()
+                || self.extensions.get::<Writing>().is_append.load(Ordering::Relaxed);
+        }
 
         // A sink's staging directory, and the files of a recording, are a part of what has been noted. Exports for a comparison are no outputs.
-        let current = self.extensions.get::<CurrentOutput>();
-        let mut current = lock(&current.0);
+        let current = self.extensions.get::<Writing>();
+        let mut current = lock(&current.location);
         let is_part = |noted: &str| noted != output.location && is_within(&output.location, noted);
         let is_own = [shadow.directory.recordings(), shadow.directory.scratch()]
             .iter()
@@ -95,28 +113,55 @@ impl StatementContext<'_> {
         shadow.note_output(output, &self.label).map_err(unnoted)
     }
 
-    /// If `plan` is a write, notes the columns that another run would fill differently.
-    pub(crate) fn note_variations(&self, plan: &LogicalPlan) -> Result<(), Condition> {
-        let (Some(shadow), LogicalPlan::Dml(write)) = (Shadow::current(), plan) else { return Ok(()) };
-        let Some(location) = lock(&self.extensions.get::<CurrentOutput>().0).clone() else { return Ok(()) };
-
+    fn variations(&self, shadow: &Shadow, plan: &LogicalPlan) -> Vec<Option<Variation>> {
+        let pinned = lock(&self.extensions.get::<Writing>().pinned).clone();
         let of_scan = |scan: &LogicalPlan, column: &str| {
             let is_read = |output: &str| {
                 let files = firesteel_spark_files::files_of(scan).unwrap_or_default();
                 files.iter().any(|file| is_within(&plain_location(file), output))
             };
-            shadow
-                .variations_of(column)
-                .into_iter()
-                .filter(|(output, _)| is_read(output))
-                .map(|(_, variation)| variation)
-                .max()
+            let of_outputs = shadow.variations_of(column).into_iter().filter(|(output, _)| is_read(output));
+            let of_pinned = match scan {
+                LogicalPlan::TableScan(scan) => pinned.get(&(scan.table_name.to_string(), column.to_owned())),
+                _ => None,
+            };
+            of_outputs.map(|(_, variation)| variation).chain(of_pinned.copied()).max()
         };
-        let found = variations::of_columns(&write.input, self.functions.now, &of_scan);
-        for (field, variation) in write.target.schema().fields().iter().zip(found) {
+        variations::of_columns(plan, self.functions.now, &of_scan)
+    }
+
+    /// `stored` scans the rows of `plan`, and no longer shows how they were made.
+    pub(crate) fn note_pinned(&self, plan: &LogicalPlan, stored: &LogicalPlan) {
+        let Some(shadow) = Shadow::current() else { return };
+        let found = self.variations(shadow, plan);
+        let writing = self.extensions.get::<Writing>();
+
+        let _ = stored.apply(|node| {
+            if let LogicalPlan::TableScan(scan) = node {
+                for (field, variation) in scan.projected_schema.fields().iter().zip(&found) {
+                    let key = (scan.table_name.to_string(), field.name().clone());
+                    lock(&writing.pinned).extend(variation.map(|variation| (key, variation)));
+                }
+            }
+            Ok(TreeNodeRecursion::Continue)
+        });
+    }
+
+    /// If `plan` is a write, notes the columns that another run would fill differently.
+    pub(crate) fn note_variations(&self, plan: &LogicalPlan) -> Result<(), Condition> {
+        let (Some(shadow), LogicalPlan::Dml(write)) = (Shadow::current(), plan) else { return Ok(()) };
+        let Some(location) = lock(&self.extensions.get::<Writing>().location).clone() else { return Ok(()) };
+
+        let found = self.variations(shadow, &write.input);
+        for (position, (field, variation)) in write.target.schema().fields().iter().zip(found).enumerate() {
             let Some(variation) = variation else { continue };
-            let column = field.name().clone();
-            shadow.note(&Event::Varies { location: location.clone(), column, variation }).map_err(unnoted)?;
+            let event = Event::Varies {
+                location: location.clone(),
+                column: field.name().clone(),
+                position,
+                variation,
+            };
+            shadow.note(&event).map_err(unnoted)?;
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 use arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
-use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::logical_expr::{Expr, LogicalPlan, Operator};
 use firesteel_shadow::Variation;
 use std::collections::HashMap;
 
@@ -13,6 +13,9 @@ const QUARTER_HOUR_MICROS: i64 = 900 * MICROS_PER_SECOND;
 /// Their results do not depend on the order of an array's elements.
 const ORDER_BLIND: [&str; 7] =
     ["sort_array", "array_sort", "size_of", "array_size", "array_contains", "array_max", "array_min"];
+
+const COMPARISONS: [Operator; 6] =
+    [Operator::Lt, Operator::LtEq, Operator::Gt, Operator::GtEq, Operator::Eq, Operator::NotEq];
 
 /// Tells what is known of a column of a scan.
 pub type OfScan<'a> = &'a dyn Fn(&LogicalPlan, &str) -> Option<Variation>;
@@ -25,6 +28,7 @@ enum Origin {
 }
 
 const ELEMENT_ORDER: Origin = Origin::Varies(Variation::ElementOrder);
+const CLOCK: Origin = Origin::Varies(Variation::Clock);
 
 /// `now` is the statement's time, in microseconds.
 pub fn of_columns(plan: &LogicalPlan, now: i64, of_scan: OfScan<'_>) -> Vec<Option<Variation>> {
@@ -36,6 +40,13 @@ pub fn of_columns(plan: &LogicalPlan, now: i64, of_scan: OfScan<'_>) -> Vec<Opti
             DataType::Map(..) => None,
             _ => Some(Variation::RowOrder),
         },
+        // An age in days is mostly the same within a day, and a struct has other values that should not go unseen.
+        CLOCK
+            if !(field.data_type().is_string()
+                || matches!(field.data_type(), DataType::Timestamp(..) | DataType::Int64)) =>
+        {
+            None
+        }
         Origin::Varies(variation) => Some(variation),
     };
     origins.into_iter().zip(plan.schema().fields()).map(variation).collect()
@@ -99,7 +110,7 @@ impl Lineage<'_> {
 
         match expr {
             Expr::Column(column) => known.get(&column.name).copied(),
-            Expr::Literal(value, _) => self.is_now(value).then_some(Origin::Varies(Variation::Clock)),
+            Expr::Literal(value, _) => self.is_now(value).then_some(CLOCK),
             Expr::ScalarFunction(call) => match (call.name().trim_start_matches("spark_"), of_parts) {
                 (name, _) if is_unseeded(name, &call.args) => Some(Origin::Varies(Variation::Random)),
                 // `collect_list` where we keep the order of the rows, which need not be Spark's.
@@ -113,6 +124,11 @@ impl Lineage<'_> {
                 let is_set = call.func.name() == "spark_collect_set";
                 of_parts.max(is_list.then_some(ELEMENT_ORDER)).max(is_set.then_some(Origin::UnsortedSet))
             }
+            // Few values lie between the times of two runs, so what such a condition chooses is compared.
+            Expr::BinaryExpr(binary) if COMPARISONS.contains(&binary.op) => {
+                of_parts.filter(|origin| *origin != CLOCK)
+            }
+            Expr::Between(_) => of_parts.filter(|origin| *origin != CLOCK),
             // Elements become rows, which are compared in any order.
             Expr::Unnest(_) => of_parts.filter(|origin| *origin > ELEMENT_ORDER),
             _ => of_parts,

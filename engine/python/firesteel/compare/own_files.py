@@ -1,0 +1,93 @@
+"""What the jobs' own code has written to a disk, or moved there. The shadow's directory has it under its real path."""
+
+from __future__ import annotations
+
+import dataclasses
+import filecmp
+import os
+import re
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+from pyspark.sql import SparkSession
+
+from firesteel.compare.comparison import FAILURES, CompareOptions, cause_of, compare_tables
+from firesteel.compare.manifest import Manifest, is_within
+from firesteel.compare.results import NO_REAL_OUTPUT, OtherFile, OutputResult, ShadowResult
+
+CACHES = {".cache", ".firesteel", ".dropped", ".git"}
+DATA_FILE = re.compile(
+    r".*\.(parquet|orc|avro|csv|tsv|json|jsonl|ndjson|txt)(\.gz|\.bz2|\.zst)?|part-.*", re.IGNORECASE
+)
+# The name of such a file is made up by its writer, so the real table has others.
+PART_FILE = re.compile(r"part-.*|.*[0-9a-f]{12}.*\.(parquet|orc|avro)")
+
+
+def is_data_file(path: str) -> bool:
+    name = os.path.basename(path)
+    return bool(DATA_FILE.fullmatch(name)) and not re.search(r"(?<![a-z])logs?(?![a-z])", name.lower())
+
+
+def model_directories(tables: Iterable[str]) -> set[str]:
+    """A saved model has a table `metadata` with the time and random ids, and names its stages by those."""
+    return {os.path.dirname(path) for path in tables if os.path.basename(path) == "metadata"}
+
+
+def _paths(manifest: Manifest, disk: Path) -> Iterator[str]:
+    """The real paths of files, and of the directories of tables."""
+
+    def is_own(directory: str, name: str) -> bool:
+        return not name.startswith("_") and name not in CACHES and not manifest.is_written(f"{directory}/{name}")
+
+    for directory, children, names in os.walk(disk):
+        real = directory[len(str(disk)) :]
+        children[:] = sorted(name for name in children if is_own(real, name))
+        # The marker of a deleted file is a device.
+        files = sorted(name for name in names if os.path.isfile(f"{directory}/{name}"))
+
+        if "_SUCCESS" in files or any(PART_FILE.fullmatch(name) and is_own(real, name) for name in files):
+            yield re.sub(r"(/[^/=]+=[^/]*)+$", "", real)
+        else:
+            yield from (f"{real}/{name}" for name in files if is_own(real, name) and not name.startswith("."))
+
+
+def _compare_table(
+    spark: SparkSession, manifest: Manifest, path: str, own: str, options: CompareOptions
+) -> OutputResult:
+    run = manifest.run_at(os.stat(own).st_ctime_ns / 1e6)
+    result = OutputResult(path, run.job if run else "", "")
+    if not os.path.exists(path):
+        return dataclasses.replace(result, reason=NO_REAL_OUTPUT)
+
+    options = dataclasses.replace(options, variations=manifest.variations_in(run))
+    try:
+        if os.path.isfile(path) and filecmp.cmp(path, own, shallow=False):
+            return dataclasses.replace(result, verdict="same")
+        found = compare_tables(spark, f"file:{path}", f"file:{own}", options, lenient=True)
+    except FAILURES as error:
+        return dataclasses.replace(result, reason=cause_of(error))
+
+    # The shadow has only the files that the job has added to the directory.
+    if os.path.isdir(own) and not found.schema and 0 < found.rows.equal == found.b.rows < found.a.rows:
+        reason = "the job has moved files into it. All their rows are real, but the real table has others too"
+        return dataclasses.replace(result, reason=reason)
+    return dataclasses.replace(result, verdict=found.verdict, comparison=found)
+
+
+def compare(spark: SparkSession, manifest: Manifest, disk: Path, options: CompareOptions, found: ShadowResult) -> None:
+    paths = [path for path in dict.fromkeys(_paths(manifest, disk)) if not options.skips(path)]
+    models = model_directories([*paths, *(output.location for output in manifest.outputs.values())])
+    outermost = [model for model in sorted(models) if not any(is_within(model, other) for other in models - {model})]
+    found.other_files += [OtherFile(model, "a saved model") for model in outermost]
+
+    for path in (path for path in paths if not any(is_within(path, model) for model in models)):
+        own = f"{disk}{path}"
+        if os.path.isdir(own) or (
+            is_data_file(path) and (os.path.exists(path) or not path.endswith((".json", ".txt")))
+        ):
+            found.outputs.append(_compare_table(spark, manifest, path, own, options))
+        elif not os.path.isfile(path):
+            found.other_files.append(OtherFile(path, "no real file"))
+        else:
+            is_same = os.access(path, os.R_OK) and filecmp.cmp(path, own, shallow=False)
+            found.other_files.append(OtherFile(path, "same bytes" if is_same else "other bytes"))
