@@ -131,7 +131,7 @@ fn follow(home: &Home, page: &str) {
 
             assert_eq!(run.code, i32::from(shown.contains("outputs differ")), "{line}: {run:?}");
             let mut rest = run.stdout.as_str();
-            for part in shown.lines().flat_map(|line| line.split('…')).map(str::trim) {
+            for part in shown.lines().flat_map(|line| line.split('…')).flat_map(|part| part.split("  ")) {
                 rest = rest
                     .split_once(part)
                     .unwrap_or_else(|| panic!("{line} does not print {part}: {run:?}"))
