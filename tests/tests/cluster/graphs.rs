@@ -35,7 +35,8 @@ fn assert_answers(mut runner: Command, share: Share) {
 fn one_task_gives_the_answers_of_graphframes() {
     let Some(cluster) = cluster() else { return };
     let runner = with_package(submit(&cluster, &[], &pytest::runner()));
-    assert_answers(runner, Share::ALL);
+    // This part has the algorithms. The next test has the other answers.
+    assert_answers(runner, rounds(Share::part(3, 5), Share::ALL));
 }
 
 #[test]

@@ -45,16 +45,24 @@ fn assert_served(package: &str, release: &str) {
         let delta = library(if release == "3.5" { "delta-3" } else { "delta" });
         let mut classic = submit(&cluster, &[], &pytest::runner());
         classic.env("PYTHONPATH", std::env::join_paths([patch, delta]).unwrap());
-        // The newest release has all cases. The two oldest differ most from it, and share half of them.
+        // The newest release has half of the cases. The two oldest differ most from it, and share the other.
         let (cases, share) = match (package, release) {
             ("pyspark", "3.5") => ("classic", Share::of(0, 4)),
             ("pyspark-client", "4.0") => ("classic", Share::of(2, 4)),
             ("pyspark-client", _) if !is_long() => ("classic/test_classes.py", Share::ALL),
-            _ => ("classic", Share::ALL),
+            _ => ("classic", Share::of(1, 2)),
         };
         pytest::assert_passes(&mut classic, cases, share);
     }
     cluster.assert_clean();
+}
+
+/// These lie between releases that every run tries, so they take turns.
+#[test]
+fn thin_4_1_or_4_2() {
+    for release in Share::half().take(["4.1", "4.2"]) {
+        assert_served("pyspark-client", release);
+    }
 }
 
 #[test]
@@ -136,8 +144,6 @@ macro_rules! matrix {
 matrix! {
     full_3_5: "pyspark" "3.5",
     thin_4_0: "pyspark-client" "4.0",
-    thin_4_1: "pyspark-client" "4.1",
-    thin_4_2: "pyspark-client" "4.2",
     thin_4_3: "pyspark-client" "4.3",
 }
 

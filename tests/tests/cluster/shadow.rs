@@ -28,19 +28,16 @@ fn python_path(folders: &[std::path::PathBuf]) -> std::ffi::OsString {
 }
 
 #[test]
-fn effects_on_a_disk_are_diverted() {
-    assert_passes("test_tables.py", Share::half(), |_| {});
-}
-
-#[test]
 fn user_code_is_held_and_differences_are_reported() {
     assert_passes("test_command.py", Share::half(), |_| {});
 }
 
 #[test]
-fn servers_stay_unchanged() {
-    for server in Share::of(0, 6).take(["kafka", "minio", "postgres", "hadoop", "mariadb", "catalogs"]) {
-        match server {
+fn production_stays_unchanged() {
+    for place in Share::of(0, 7).take(["kafka", "disk", "minio", "postgres", "hadoop", "mariadb", "catalogs"])
+    {
+        match place {
+            "disk" => assert_passes("test_tables.py", Share::ALL, |_| {}),
             "kafka" => beside_kafka(),
             "minio" => beside_minio(),
             "postgres" => beside_a_database(Kind::Postgres),
