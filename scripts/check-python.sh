@@ -7,7 +7,7 @@ set -eu
 cd "$(dirname "$0")/.."
 case "${1:-}" in -h | --help) sed -n '2,5s/^# \{0,1\}//p' "$0" && exit 0 ;; esac
 dir="${CARGO_TARGET_DIR:-target}/python-tools"
-tools="ruff==0.17.8 mypy==2.5.0"
+tools="ruff==0.17.9 mypy==2.5.0"
 
 if [ "$(cat "$dir/tools" 2>/dev/null)" != "$tools" ]; then
     echo "check-python: $tools"

@@ -61,12 +61,15 @@ get_release() {
 }
 
 get_client() {
-    if [ "$(cat "$dir/versions" 2>/dev/null)" != "$newest $oldest" ]; then
+    # .python-version chooses it: pandas 2, which PySpark needs, has no build for a newer one.
+    local versions
+    versions="$newest $oldest $(python3 -c 'import sys; print(*sys.version_info[:2], sep=".")')"
+    if [ "$(cat "$dir/versions" 2>/dev/null)" != "$versions" ]; then
         echo "get-pyspark: an environment with pyspark-client $newest"
         rm -rf "$dir"
         python3 -m venv "$dir" || fail "Python cannot make a virtual environment"
         pip install "pyspark-client==$newest" "pandas<3" || fail "it could not be installed"
-        echo "$newest $oldest" >"$dir/versions"
+        echo "$versions" >"$dir/versions"
     fi
     fill "$dir/pytest" install "pytest>=8,<10" "pytest-xdist>=3,<4" --target
 }
@@ -75,18 +78,18 @@ get_part() {
     case "$1" in
         client) ;;
         # Delta's Python API, and a second implementation of the format. With its dependencies, delta-spark would bring a full PySpark.
-        delta) fill "$dir/delta" install --no-deps delta-spark==4.4.1 importlib_metadata zipp deltalake==1.7.0 arro3-core Deprecated wrapt --target ;;
+        delta) fill "$dir/delta" install --no-deps delta-spark==4.4.1 importlib_metadata zipp deltalake==1.8.0 arro3-core Deprecated wrapt --target ;;
         # Second implementations of Iceberg and Paimon. Both use the environment's pyarrow, of which pypaimon would bring an older one.
         iceberg) fill "$dir/iceberg" install "pyiceberg[sql-sqlite,pyiceberg-core]==0.12.0" --target ;;
         paimon)
-            fill "$dir/paimon" install --no-deps pypaimon==2.1.0 polars==1.44.2 polars-runtime-32==1.44.2 backports.zstd "cachetools<6" \
+            fill "$dir/paimon" install --no-deps pypaimon==2.1.0 polars==1.44.2 polars-runtime-32==1.44.2 "cachetools<6" \
                 cramjam fastavro fsspec isal packaging pyroaring readerwriterlock requests certifi charset-normalizer idna urllib3 --target
             ;;
         graphframes) fill "$dir/graphframes" install --no-deps graphframes-py==0.12.3 --target ;;
         # A client of Kafka, with which scripts make topics and messages.
         kafka) fill "$dir/kafka" install confluent-kafka==2.16.2 --target ;;
         # Writers of the workbooks that tests read.
-        excel) fill "$dir/excel" install xlsxwriter==3.2.5 xlwt==1.3.0 odfpy==1.4.1 --target ;;
+        excel) fill "$dir/excel" install xlsxwriter==3.3.8 xlwt==1.3.0 odfpy==1.4.1 --target ;;
         # Clients of PostgreSQL and MariaDB, with which scripts check what Firesteel has written.
         drivers)
             ! "$dir/bin/python" -c 'import psycopg, pymysql' 2>/dev/null || return 0

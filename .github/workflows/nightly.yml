@@ -42,9 +42,6 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
-      - uses: actions/setup-python@v6
-        with:
-          python-version: "3.12"
       - uses: ./.github/actions/setup
       - run: FIRESTEEL_BUILD_PROFILE=dev python3 -m pip wheel --no-deps --wheel-dir "$RUNNER_TEMP" .
       - run: scripts/check-wheel.sh "$RUNNER_TEMP"/firesteel-*.whl

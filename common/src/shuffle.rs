@@ -178,10 +178,7 @@ impl OutputIndex {
         if wanted != Some(body.len()) {
             return Err(InvalidIndex::Shape("its index has another length"));
         }
-        let offsets: Vec<u64> = body
-            .chunks_exact(8)
-            .map(|b| u64::from_le_bytes([b[0], b[1], b[2], b[3], b[4], b[5], b[6], b[7]]))
-            .collect();
+        let offsets: Vec<u64> = body.as_chunks().0.iter().map(|bytes| u64::from_le_bytes(*bytes)).collect();
         let ascending = offsets.windows(2).all(|pair| pair[0] <= pair[1]);
         if !ascending || offsets.last().is_some_and(|&last| last > data_end) {
             return Err(InvalidIndex::Shape("its offsets do not ascend"));

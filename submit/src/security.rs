@@ -57,7 +57,7 @@ impl Security {
 fn own() -> Result<Option<PathBuf>, Failure> {
     let Some(path) = user_files(|name| std::env::var(name).ok()) else { return Ok(None) };
     match path.try_exists() {
-        Ok(there) => Ok(Some(path).filter(|_| there)),
+        Ok(there) => Ok(there.then_some(path)),
         Err(error) => Err(Failure::usage(format!("cannot look for {}: {error}", path.display())).hint(
             "make it readable for you, or give --security-dir, with none for a cluster without security",
         )),

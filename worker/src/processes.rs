@@ -324,7 +324,7 @@ impl Processes {
             let bound = launch.is_bound_to_lease(self.policy);
             let is_new = std::mem::replace(&mut process.bound_to_lease, bound) != bound;
             // What has not started yet says so when it has.
-            return Ok(Some(bound).filter(|_| is_new && process.pid.is_some() && process.is_live()));
+            return Ok((is_new && process.pid.is_some() && process.is_live()).then_some(bound));
         }
         if launch.incarnation != 0 && launch.incarnation != own {
             return Err(Ignored::Incarnation { granted: launch.incarnation, own });

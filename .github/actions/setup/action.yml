@@ -9,13 +9,17 @@ inputs:
 runs:
   using: composite
   steps:
-    # There is no rust-toolchain.toml: with one, rustup downloads 1.95 even where `stable` is that very version.
+    # There is no rust-toolchain.toml: with one, rustup downloads that version even where `stable` is the very same.
     - name: Install Rust
       shell: bash
       run: |
         version=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
         rustup toolchain install "$version" --profile minimal --component clippy,rustfmt
         rustup default "$version"
+
+    - uses: actions/setup-python@v6
+      with:
+        python-version-file: .python-version
 
     - uses: mamba-org/setup-micromamba@v2
       with:

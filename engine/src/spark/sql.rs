@@ -26,6 +26,7 @@ pub fn open_session(application: ProgramLaunch, attached: Attached) -> (ScriptSe
     (ScriptSession::new(Arc::clone(&executors) as _, settings, CONNECTORS), executors)
 }
 
+#[expect(clippy::result_large_err, reason = "it returns once in the life of a driver")]
 pub async fn run(launch: &DriverLaunch, script: String, attached: Attached) -> Result<(), DriverError> {
     let interrupted = interruption(attached.view.clone());
     let (session, executors) = open_session(launch.application(), attached.clone());

@@ -12,6 +12,7 @@ use firesteel_spark_session::{
 use firesteel_spark_streaming::Streams;
 use firesteel_spark_sync::{self as sync, Sample, SampledField};
 
+#[expect(clippy::result_large_err, reason = "it returns once in the life of a driver")]
 pub async fn run(
     launch: &DriverLaunch,
     script: &str,

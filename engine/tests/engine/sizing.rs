@@ -2,7 +2,7 @@
 
 use firesteel_engine::driver::jobs::{Measured, Regrouping, Sizing, Writers};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 const MIB: u64 = 1 << 20;
 

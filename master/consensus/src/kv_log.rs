@@ -573,8 +573,8 @@ fn decode_entry(path: &Path, index: u64, payload: Vec<u8>) -> Result<Entry, Stor
 
 fn encode_hard_state(state: &HardState) -> [u8; 24] {
     let mut bytes = [0; 24];
-    for (slot, value) in bytes.chunks_exact_mut(8).zip([state.term, state.vote, state.commit]) {
-        slot.copy_from_slice(&value.to_le_bytes());
+    for (slot, value) in bytes.as_chunks_mut().0.iter_mut().zip([state.term, state.vote, state.commit]) {
+        *slot = value.to_le_bytes();
     }
     bytes
 }

@@ -73,7 +73,7 @@ fn waiting(before: Option<&Application>, app: &Application) -> Option<Span> {
 fn of_process(app: &Application, id: &ProcessId, before: Option<&Process>, process: &Process) -> Vec<Span> {
     let mut spans = Vec::new();
     let place = || vec![("firesteel.worker", process.worker.to_string())];
-    let failed = || Some(process.message.clone()).filter(|_| is_failure(process.state));
+    let failed = || is_failure(process.state).then_some(process.message.clone());
     let launched_ms = |process: &Process| process.started_ms.or(process.ended_ms);
     if let Some(end_ms) = launched_ms(process).filter(|_| before.and_then(launched_ms).is_none()) {
         let span = span(app, Subject::Launching(id.clone()), process.granted_ms, end_ms);
@@ -98,7 +98,7 @@ fn whole(before: Option<&Application>, app: &Application) -> Option<Span> {
         ("firesteel.application.state", app.state.as_str().to_owned()),
         ("enduser.id", app.spec.user.clone()),
     ];
-    let error = Some(app.message.clone()).filter(|_| app.state == ApplicationState::Failed);
+    let error = (app.state == ApplicationState::Failed).then_some(app.message.clone());
     Some(Span { attributes, error, ..span(app, Subject::Application, app.submitted_ms, end_ms) })
 }
 

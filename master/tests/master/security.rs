@@ -157,7 +157,9 @@ async fn a_connection_may_open_so_many_streams() {
     let mut settings = vec![0; usize::from(head[1]) << 8 | usize::from(head[2])];
     stream.read_exact(&mut settings).await.unwrap();
     let settings: Vec<(u16, u32)> = settings
-        .chunks_exact(6)
+        .as_chunks::<6>()
+        .0
+        .iter()
         .map(|pair| {
             let name = u16::from_be_bytes([pair[0], pair[1]]);
             (name, u32::from_be_bytes([pair[2], pair[3], pair[4], pair[5]]))

@@ -163,7 +163,7 @@ async fn current(cluster: &Cluster, id: &str) -> Result<ApplicationStatus, Failu
 fn table(header: &[&str], numbers: &[&str], rows: Vec<Vec<String>>) -> String {
     let mut table = Table::new();
     // Lines are not wrapped: one row stays one line, also in `| grep`.
-    table.load_preset(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
+    table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
     table.set_header(header.iter().copied());
     for row in rows {
         table.add_row(row);

@@ -21,7 +21,7 @@ pub fn parse_site(
 
 fn attribute(tag: &BytesStart<'_>, name: &str) -> Result<String, Error> {
     let Some(found) = tag.try_get_attribute(name)? else { return Ok(String::new()) };
-    Ok(quick_xml::escape::unescape(std::str::from_utf8(&found.value)?)?.trim().to_owned())
+    Ok(quick_xml::escape::unescape(&found.value)?.trim().to_owned())
 }
 
 fn parse(
@@ -40,30 +40,28 @@ fn parse(
     let [mut key, mut value, mut text] = [const { String::new() }; 3];
     loop {
         match reader.read_event()? {
-            Event::Start(tag) if tag.local_name().as_ref() == b"include" => {
+            Event::Start(tag) if tag.local_name().as_ref() == "include" => {
                 let href = attribute(&tag, "href")?;
                 let included = path.with_file_name(href.trim_start_matches("file:"));
                 let inside = reader.read_text(tag.name())?;
                 let xml = match read(&included) {
-                    Err(_) if inside.contains("fallback") => inside.into_owned(),
+                    Err(_) if inside.contains("fallback") => inside.into_inner().into_owned(),
                     xml => xml.map_err(|error| format!("{href}: {error}"))?,
                 };
                 properties.extend(parse(&included, &xml, read, depth + 1)?);
             }
-            Event::Start(tag) if tag.name().as_ref() == b"property" => {
+            Event::Start(tag) if tag.name().as_ref() == "property" => {
                 key = attribute(&tag, "name")?;
                 value = attribute(&tag, "value")?;
             }
             Event::Start(_) => text.clear(),
-            Event::Text(part) => text += &part.decode()?,
-            Event::CData(part) => text += &part.decode()?,
-            Event::GeneralRef(entity) => {
-                text += &quick_xml::escape::unescape(&format!("&{};", entity.decode()?))?
-            }
+            Event::Text(part) => text += &part,
+            Event::CData(part) => text += &part,
+            Event::GeneralRef(entity) => text += &quick_xml::escape::unescape(&format!("&{};", &*entity))?,
             Event::End(tag) => match tag.name().as_ref() {
-                b"name" => text.trim().clone_into(&mut key),
-                b"value" => text.trim().clone_into(&mut value),
-                b"property" if !value.is_empty() => properties
+                "name" => text.trim().clone_into(&mut key),
+                "value" => text.trim().clone_into(&mut value),
+                "property" if !value.is_empty() => properties
                     .push(Property { origin: path.display().to_string(), ..Property::of(&key, &value) }),
                 _ => {}
             },

@@ -301,8 +301,8 @@ fn all_masters_restarted_under_load_and_one_after_the_other() {
         cluster.wait_for_voters(3);
     }
     // All at once.
-    for index in 0..3 {
-        cluster.masters[index].kill();
+    for master in &mut cluster.masters {
+        master.kill();
     }
     for index in 0..3 {
         cluster.start_master_again(index, &[]);
@@ -395,8 +395,8 @@ fn a_majority_that_is_lost_for_good_is_replaced_by_force() {
     );
     assert_eq!(run.code, 0, "{}", run.stderr);
     chaos::hashes_agree(&cluster);
-    for index in 0..3 {
-        cluster.masters[index].kill();
+    for master in &mut cluster.masters {
+        master.kill();
     }
     std::fs::remove_dir_all(cluster.master_dir(1)).unwrap();
     std::fs::remove_dir_all(cluster.master_dir(2)).unwrap();

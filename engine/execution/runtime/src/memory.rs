@@ -104,7 +104,7 @@ impl MemoryPool for ThresholdPool {
 
     fn try_grow(&self, reservation: &MemoryReservation, additional: usize) -> Result<()> {
         let (size, can_spill) = (reservation.size(), reservation.consumer().can_spill());
-        let granted = self.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |used| {
+        let granted = self.used.try_update(Ordering::Relaxed, Ordering::Relaxed, |used| {
             let free = self.limit.saturating_sub(used);
             let fits = additional <= free && (!can_spill || self.within_share(size, additional, free));
             fits.then_some(used + additional)

@@ -30,7 +30,7 @@ pub fn narrow(expr: &PhysicalExprRef, schema: &Schema) -> Result<Option<Physical
         is_changed = true;
         Ok(Transformed::yes(narrow))
     });
-    Ok(Some(changed.data()?).filter(|_| is_changed))
+    Ok(is_changed.then_some(changed.data()?))
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -186,7 +186,7 @@ fn expired(
         let least = reference.min_snapshots_to_keep.unwrap_or(least);
         let cutoff = reference.max_snapshot_age_ms.map_or(cutoff, |age| now.saturating_sub(age));
         for (at, snapshot) in
-            metadata.ancestors(Some(reference.snapshot_id).filter(|_| reference.kind == "branch")).enumerate()
+            metadata.ancestors((reference.kind == "branch").then_some(reference.snapshot_id)).enumerate()
         {
             of_branches.insert(snapshot.snapshot_id);
             kept.extend((at < least || snapshot.timestamp_ms >= cutoff).then_some(snapshot.snapshot_id));

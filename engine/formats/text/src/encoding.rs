@@ -84,7 +84,7 @@ fn unmarked(head: &[u8]) -> Found {
 /// Text is mostly of letters below U+0100 in its separators, digits and line ends: every second byte is zero.
 fn looks_like_utf16(head: &[u8]) -> Option<&'static encoding_rs::Encoding> {
     let (mut first, mut second, mut pairs) = (0, 0, 0);
-    for pair in head.chunks_exact(2).take(2048) {
+    for pair in head.as_chunks::<2>().0.iter().take(2048) {
         first += usize::from(pair[0] == 0);
         second += usize::from(pair[1] == 0);
         pairs += 1;

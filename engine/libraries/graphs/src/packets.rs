@@ -57,7 +57,7 @@ pub(crate) fn halves(value: u64) -> [u32; 2] {
 }
 
 pub(crate) fn joined(words: &[u32]) -> impl Iterator<Item = u64> {
-    words.chunks_exact(2).map(|pair| u64::from(pair[0]) | u64::from(pair[1]) << 32)
+    words.as_chunks::<2>().0.iter().map(|pair| u64::from(pair[0]) | u64::from(pair[1]) << 32)
 }
 
 /// Gathers records for each bucket until they fill a row.

@@ -176,7 +176,7 @@ pub fn any_command(random: &mut Random, run: &mut Run, at_ms: u64) -> Option<Com
             Command::SetExclusion {
                 application,
                 worker,
-                exclusion: Some(exclusion).filter(|_| random.below(4) > 0),
+                exclusion: (random.below(4) > 0).then_some(exclusion),
                 at_ms,
             }
         }

@@ -2,7 +2,7 @@
 
 use super::World;
 use firesteel_engine_core::{AttemptId, Event, ExecutorId, Failure, JobId, Output, Place, StageId, TaskId};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 /// How likely it is that something goes wrong. Some worlds know only some kinds of trouble, so that it can be said what

@@ -1,7 +1,7 @@
 //! Random queries.
 
 use firesteel_engine_core::{Input, InputKind, JobId, JobSpec, StageId, StageSpec};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use std::collections::BTreeSet;
 

@@ -10,7 +10,7 @@ use firesteel_engine_core::{
 };
 use model::{JobModel, Run};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

@@ -139,7 +139,7 @@ impl Query<'_> {
             let planned = self.planned(known.take(), &state).await?;
             let mut run = prepare(state, &planned, choice.clone(), Room::on(&executors), purpose).await?;
             // A local directory may be on the disk of these executors alone, and one of them has to commit it.
-            let pin = Some(pin).filter(|_| run.directory().is_some_and(Directory::is_local));
+            let pin = run.directory().is_some_and(Directory::is_local).then_some(pin);
             let Some(write) = RunCommit::begin(cluster, &run, &executors).await? else {
                 restarts = self.restart(restarts, NO_ANSWER.to_owned())?;
                 continue;

@@ -146,7 +146,7 @@ impl Probe {
         built.iter_mut().for_each(|row| *row = if *row == NO_ROW { 0 } else { *row });
         let is_whole = count == self.batch.num_rows() && probed.is_sorted_by(|one, next| one < next);
         let probed = UInt32Array::from(probed);
-        self.push_rows(&UInt32Array::new(built.into(), nulls), Some(&probed).filter(|_| !is_whole))
+        self.push_rows(&UInt32Array::new(built.into(), nulls), (!is_whole).then_some(&probed))
     }
 
     /// Without `probed`, the rows of the build side are for those of the whole batch.

@@ -60,8 +60,7 @@ pub async fn connect(endpoint: &Endpoint) -> Result<Connection> {
         .client_found_rows(true);
     let server = endpoint.to_string();
     let connection =
-        match Conn::new(plain.clone().ssl_opts(Some(tls).filter(|_| endpoint.tls != TlsMode::Disable))).await
-        {
+        match Conn::new(plain.clone().ssl_opts((endpoint.tls != TlsMode::Disable).then_some(tls))).await {
             Err(Error::Driver(DriverError::NoClientSslFlagFromServer)) if endpoint.tls == TlsMode::Prefer => {
                 Conn::new(plain).await
             }

@@ -161,7 +161,7 @@ impl Load {
         if dialect == Dialect::MySql {
             client.execute("SET wait_timeout = DEFAULT").await?;
         }
-        *kept = Some(client).filter(|_| slot.is_none());
+        *kept = slot.is_none().then_some(client);
         Ok(tag)
     }
 

@@ -46,7 +46,7 @@ impl<'a> Progress<'a> {
         );
         self.watch(
             "building indexes",
-            Some(probe).filter(|_| self.endpoint.dialect == Dialect::Postgres),
+            (self.endpoint.dialect == Dialect::Postgres).then_some(probe),
             client.execute(statement),
         )
         .await

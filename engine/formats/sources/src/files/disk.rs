@@ -22,7 +22,7 @@ use std::sync::LazyLock;
 use std::time::SystemTime;
 use std::{fmt, fs, io};
 use tokio::task::spawn_blocking;
-use walkdir::WalkDir;
+use walkdir::{DirEntry, WalkDir};
 
 static STARTED: LazyLock<DateTime<Utc>> = LazyLock::new(|| SystemTime::now().into());
 
@@ -71,14 +71,12 @@ fn object(location: Path, file: &Metadata) -> ObjectMeta {
 fn walk(root: &std::path::Path, depth: usize) -> Result<ListResult> {
     let mut found = ListResult { common_prefixes: Vec::new(), objects: Vec::new() };
     for entry in WalkDir::new(root).min_depth(1).max_depth(depth).follow_links(true) {
-        let (metadata, entry) = match entry.and_then(|entry| Ok((entry.metadata()?, entry))) {
+        let (metadata, entry) = match entry.map_err(io::Error::from).and_then(with_metadata) {
             Ok(found) => found,
-            Err(error) => match error.io_error().map(io::Error::kind) {
-                Some(
-                    io::ErrorKind::NotFound
-                    | io::ErrorKind::NotADirectory
-                    | io::ErrorKind::StaleNetworkFileHandle,
-                ) => continue,
+            Err(error) => match error.kind() {
+                io::ErrorKind::NotFound
+                | io::ErrorKind::NotADirectory
+                | io::ErrorKind::StaleNetworkFileHandle => continue,
                 _ => return Err(Error::Generic { store: "LocalFileSystem", source: error.into() }),
             },
         };
@@ -90,6 +88,14 @@ fn walk(root: &std::path::Path, depth: usize) -> Result<ListResult> {
     }
     found.common_prefixes.sort_unstable();
     Ok(found)
+}
+
+/// The standard library's, which open files have too.
+fn with_metadata(entry: DirEntry) -> io::Result<(Metadata, DirEntry)> {
+    match fs::metadata(entry.path()) {
+        Ok(metadata) => Ok((metadata, entry)),
+        Err(error) => Err(io::Error::new(error.kind(), format!("{}: {error}", entry.path().display()))),
+    }
 }
 
 /// A hidden name beside a file, for as long as that is being written.

@@ -8,7 +8,7 @@ use crate::{Problem, lines};
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 
-const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const DELIMITERS: [u8; 4] = *b",;\t|";
 /// The header is looked for in so many rows,
 const TITLE_ROWS_MAX: usize = 20;
 /// and what separates values in so many.

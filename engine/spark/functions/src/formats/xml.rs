@@ -43,11 +43,11 @@ impl Element {
                     continue;
                 }
                 Event::Start(_) | Event::Eof => return None,
-                Event::Text(text) => text.xml10_content().ok()?,
-                Event::CData(text) => text.xml10_content().ok()?,
+                Event::Text(text) => text.xml10_content(),
+                Event::CData(text) => text.xml10_content(),
                 Event::GeneralRef(name) => match name.resolve_char_ref().ok()? {
                     Some(letter) => letter.to_string().into(),
-                    None => resolve_xml_entity(&name.decode().ok()?)?.into(),
+                    None => resolve_xml_entity(&name)?.into(),
                 },
                 _ => continue,
             };
@@ -62,12 +62,11 @@ impl Element {
     }
 
     fn started(start: &BytesStart<'_>) -> Option<Self> {
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        let mut element = Self { name: text(start.name().as_ref()), ..Self::default() };
+        let mut element = Self { name: start.name().as_ref().to_owned(), ..Self::default() };
         for attribute in start.attributes() {
             let attribute = attribute.ok()?;
-            let value = text(&attribute.value).replace("\r\n", " ").replace(['\r', '\n', '\t'], " ");
-            element.attributes.push((text(attribute.key.as_ref()), unescape(&value).ok()?.into_owned()));
+            let value = attribute.value.replace("\r\n", " ").replace(['\r', '\n', '\t'], " ");
+            element.attributes.push((attribute.key.as_ref().to_owned(), unescape(&value).ok()?.into_owned()));
         }
         Some(element)
     }

@@ -13,7 +13,7 @@ pub(crate) fn hex_of(bytes: &[u8]) -> String {
 pub(crate) fn from_hex(text: &str) -> Option<Vec<u8>> {
     let padded = if text.len() % 2 == 1 { format!("0{text}") } else { text.to_owned() };
     let digits = padded.bytes().map(|digit| char::from(digit).to_digit(16)).collect::<Option<Vec<_>>>()?;
-    Some(digits.chunks_exact(2).map(|pair| (pair[0] * 16 + pair[1]) as u8).collect())
+    Some(digits.as_chunks::<2>().0.iter().map(|pair| (pair[0] * 16 + pair[1]) as u8).collect())
 }
 
 pub(crate) fn hex(call: &Call<'_>) -> Result<ArrayRef> {

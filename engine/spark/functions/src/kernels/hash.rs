@@ -44,11 +44,8 @@ impl Hasher for Murmur {
     }
 
     fn bytes(value: &[u8], seed: i64) -> i64 {
-        let words = value.chunks_exact(4);
-        let rest = words.remainder();
-        let word =
-            |hash, word: &[u8]| Self::next(hash, u32::from_le_bytes([word[0], word[1], word[2], word[3]]));
-        let hash = words.fold(seed as u32, word);
+        let (words, rest) = value.as_chunks();
+        let hash = words.iter().fold(seed as u32, |hash, word| Self::next(hash, u32::from_le_bytes(*word)));
         // What is left over goes byte by byte here, each with its sign.
         let hash = rest.iter().fold(hash, |hash, byte| Self::next(hash, i32::from(*byte as i8) as u32));
         Self::end(hash, value.len() as u32)
@@ -95,14 +92,13 @@ impl Hasher for Xx {
     fn bytes(value: &[u8], seed: i64) -> i64 {
         let seed = seed as u64;
         let long = |bytes: &[u8]| bytes.iter().rev().fold(0u64, |all, byte| all << 8 | u64::from(*byte));
-        let blocks = value.chunks_exact(32);
-        let mut rest = blocks.remainder();
+        let (blocks, mut rest) = value.as_chunks::<32>();
         let mut hash = seed.wrapping_add(P5);
         if value.len() >= 32 {
             let mut state =
                 [seed.wrapping_add(P1).wrapping_add(P2), seed.wrapping_add(P2), seed, seed.wrapping_sub(P1)];
             for block in blocks {
-                for (state, part) in state.iter_mut().zip(block.chunks_exact(8)) {
+                for (state, part) in state.iter_mut().zip(block.as_chunks::<8>().0) {
                     *state = Self::round(*state, long(part));
                 }
             }

@@ -4,10 +4,12 @@ use crate::call::{Call, rows};
 use crate::error::{Fault, Result, runtime};
 use arrow::array::{ArrayRef, AsArray, ListArray};
 use arrow::datatypes::{ArrowPrimitiveType, Float32Type, Float64Type, Int64Type};
+use datasketches::codec::Value;
+use datasketches::common::NonNanFloat;
 use datasketches::common::SearchCriteria::Inclusive;
 use datasketches::hash::value::raw_bytes;
 use datasketches::hll::{HllSketch, HllType, HllUnion};
-use datasketches::kll::{KllFloat, KllSketch, KllValue};
+use datasketches::kll::KllSketch;
 use datasketches::theta::{
     CompactThetaSketch, ThetaANotB, ThetaIntersection, ThetaSketchBuilder, ThetaUnionBuilder,
 };
@@ -148,7 +150,7 @@ pub(crate) fn of_two(call: &Call<'_>, merge: Fold) -> Result<ArrayRef> {
 
 /// Numbers that a KLL sketch ranks.
 pub(crate) trait Ranked: ArrowPrimitiveType {
-    type Item: KllValue + Ord + std::fmt::Display;
+    type Item: Value + Clone + Ord + std::fmt::Display;
     fn read(bytes: &[u8]) -> Option<Self::Native>;
     /// `None` for NaN.
     fn item(number: Self::Native) -> Option<Self::Item>;
@@ -174,8 +176,8 @@ macro_rules! ranked {
 
 ranked! {
     Int64Type: i64, i64, Result::Ok, std::convert::identity;
-    Float32Type: f32, KllFloat<f32>, KllFloat::<f32>::new, KllFloat::into_inner;
-    Float64Type: f64, KllFloat<f64>, KllFloat::<f64>::new, KllFloat::into_inner;
+    Float32Type: f32, NonNanFloat<f32>, NonNanFloat::<f32>::new, NonNanFloat::into_inner;
+    Float64Type: f64, NonNanFloat<f64>, NonNanFloat::<f64>::new, NonNanFloat::into_inner;
 }
 
 pub(crate) fn kll_of<T: Ranked>(values: &[&[u8]], k: i32) -> Result<Vec<u8>> {

@@ -4,13 +4,12 @@ use super::sketches::Fold;
 use crate::call::{Call, rows};
 use crate::error::{Result, invalid_parameter};
 use arrow::array::ArrayRef;
-use datasketches::codec::{SketchBytes, SketchSlice};
+use datasketches::codec::{BytesReader, BytesWriter, Value};
 use datasketches::error::Error;
 use datasketches::hash::value::raw_bytes;
 use datasketches::theta::CompactThetaSketch;
 use datasketches::tuple::{
-    CompactTupleSketch, SummaryCombinePolicy, SummaryPolicy, SummaryUpdatePolicy, TupleANotB,
-    TupleIntersection, TupleSketchBuilder, TupleSummaryValue, TupleUnionBuilder,
+    CompactTupleSketch, TupleANotB, TupleIntersection, TupleSketchBuilder, TupleUnionBuilder,
 };
 use firesteel_spark_tree::Condition;
 
@@ -38,45 +37,28 @@ impl<const WHOLE: bool> Summary<WHOLE> {
         let mode = (option >> 8 & 3) as u8;
         Self { value: [0.0, f64::INFINITY, f64::NEG_INFINITY, 1.0][usize::from(mode)], mode }
     }
-}
 
-impl<const WHOLE: bool> SummaryPolicy for Summary<WHOLE> {
-    type Summary = Self;
-
-    fn create(&self) -> Self {
-        *self
-    }
-}
-
-impl<const WHOLE: bool> SummaryUpdatePolicy<f64> for Summary<WHOLE> {
     fn update(&self, Self { value, .. }: &mut Self, other: f64) {
         *value = [*value + other, value.min(other), value.max(other), 1.0][usize::from(self.mode)];
     }
-}
 
-impl<const WHOLE: bool> SummaryCombinePolicy for Summary<WHOLE> {
-    fn combine(&self, summary: &mut Self, other: &Self) {
-        self.update(summary, other.value);
+    fn combiner(self) -> impl Fn(&mut Self, &Self) {
+        move |summary, other| self.update(summary, other.value)
     }
 }
 
-impl<const WHOLE: bool> TupleSummaryValue for Summary<WHOLE> {
-    fn serialize_size(&self) -> usize {
-        if WHOLE { 5 } else { 9 }
-    }
-
-    fn serialize_value(&self, bytes: &mut SketchBytes) {
+impl<const WHOLE: bool> Value for Summary<WHOLE> {
+    fn encode(&self, bytes: &mut BytesWriter) {
         if WHOLE {
-            (self.value as i32).serialize_value(bytes)
+            (self.value as i32).encode(bytes)
         } else {
-            self.value.serialize_value(bytes)
+            self.value.encode(bytes)
         }
         bytes.write_u8(self.mode);
     }
 
-    fn deserialize_value(bytes: &mut SketchSlice<'_>) -> std::result::Result<Self, Error> {
-        let value =
-            if WHOLE { i32::deserialize_value(bytes)?.into() } else { f64::deserialize_value(bytes)? };
+    fn decode(bytes: &mut BytesReader<'_>) -> std::result::Result<Self, Error> {
+        let value = if WHOLE { i32::decode(bytes)?.into() } else { f64::decode(bytes)? };
         Ok(Self { value, mode: bytes.read_u8().unwrap_or(0) })
     }
 }
@@ -90,15 +72,15 @@ fn read<const WHOLE: bool>(bytes: &[u8], option: i32) -> Result<CompactTupleSket
     if keys.is_empty() {
         return read(&of::<WHOLE>(&[], 12)?, option);
     }
-    let mut tuples = SketchBytes::with_capacity(bytes.len());
+    let mut tuples = BytesWriter::with_capacity(bytes.len());
     // Three words of preamble, version 3, compact and read-only.
-    tuples.write(&[3, 3, TUPLE_FAMILY, 1, 0, 0b1010]);
+    tuples.write_slice(&[3, 3, TUPLE_FAMILY, 1, 0, 0b1010]);
     tuples.write_u16_le(keys.seed_hash());
     tuples.write_u64_le(keys.num_retained() as u64);
     tuples.write_u64_le(keys.theta64());
     for key in keys.iter() {
         tuples.write_u64_le(key.hash());
-        Summary::<WHOLE>::neutral(option).serialize_value(&mut tuples);
+        Summary::<WHOLE>::neutral(option).encode(&mut tuples);
     }
     read(&tuples.into_bytes(), option)
 }
@@ -114,7 +96,9 @@ pub(crate) fn item(call: &Call<'_>) -> Result<ArrayRef> {
 }
 
 pub(crate) fn of<const WHOLE: bool>(items: &[&[u8]], option: i32) -> Result<Vec<u8>> {
-    let mut sketch = TupleSketchBuilder::new(Summary::<WHOLE>::neutral(option)).lg_k(option as u8).build()?;
+    let neutral = Summary::<WHOLE>::neutral(option);
+    let builder = TupleSketchBuilder::default().lg_k(option as u8);
+    let mut sketch = builder.build_with(|| neutral, |summary, value| neutral.update(summary, value))?;
     for (value, key) in
         items.iter().filter_map(|item| item.split_first_chunk()).filter(|(_, key)| !key.is_empty())
     {
@@ -124,7 +108,9 @@ pub(crate) fn of<const WHOLE: bool>(items: &[&[u8]], option: i32) -> Result<Vec<
 }
 
 pub(crate) fn union<const WHOLE: bool>(sketches: &[&[u8]], option: i32) -> Result<Vec<u8>> {
-    let mut all = TupleUnionBuilder::new(Summary::<WHOLE>::neutral(option)).lg_k(option as u8).build()?;
+    let mut all = TupleUnionBuilder::default()
+        .lg_k(option as u8)
+        .build_with(Summary::<WHOLE>::neutral(option).combiner())?;
     for bytes in sketches {
         all.update(&read(bytes, option)?)?;
     }
@@ -132,7 +118,7 @@ pub(crate) fn union<const WHOLE: bool>(sketches: &[&[u8]], option: i32) -> Resul
 }
 
 pub(crate) fn intersection<const WHOLE: bool>(sketches: &[&[u8]], option: i32) -> Result<Vec<u8>> {
-    let mut common = TupleIntersection::new(Summary::<WHOLE>::neutral(option));
+    let mut common = TupleIntersection::new(Summary::<WHOLE>::neutral(option).combiner());
     for bytes in sketches {
         common.update(&read(bytes, option)?)?;
     }
@@ -173,7 +159,7 @@ pub(crate) fn summary<const WHOLE: bool>(call: &Call<'_>) -> Result<ArrayRef> {
     rows!(call.doubles, |sketch: bytes, mode: text| {
         let (sketch, policy) = (read::<WHOLE>(sketch, 0)?, Summary::<WHOLE>::neutral(option(0, mode)?));
         let mut all = policy;
-        sketch.iter().for_each(|entry| policy.combine(&mut all, entry.summary()));
+        sketch.iter().for_each(|entry| policy.update(&mut all, entry.summary().value));
         Ok(Some(if policy.mode == 3 { sketch.num_retained() as f64 } else { all.value }))
     })
 }

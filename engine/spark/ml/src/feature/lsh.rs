@@ -40,7 +40,9 @@ fn is_min_hash(model: &Model) -> bool {
 fn hashes(model: &Model, vectors: Expression) -> Result<Expression> {
     let own = if is_min_hash(model) {
         let numbers = model.get("randCoefficients")?.each(Value::count)?;
-        VectorKernel::MinHash(numbers.chunks_exact(2).map(|pair| (pair[0] as i32, pair[1] as i32)).collect())
+        VectorKernel::MinHash(
+            numbers.as_chunks::<2>().0.iter().map(|pair| (pair[0] as i32, pair[1] as i32)).collect(),
+        )
     } else {
         VectorKernel::Buckets(model.get("randUnitVectors")?.matrix()?, model.params.number("bucketLength")?)
     };

@@ -101,15 +101,15 @@ fn bits(values: &ArrayRef) -> u32 {
     match values.data_type() {
         DataType::Int64 => {
             let values = values.as_primitive::<Int64Type>().values();
-            u64::BITS - values.iter().fold(0, |all, value| all | (value ^ (value >> 63))).leading_zeros()
+            values.iter().fold(0, |all, value| all | (value ^ (value >> 63))).cast_unsigned().bit_width()
         }
         DataType::UInt64 => {
             let values = values.as_primitive::<UInt64Type>().values();
-            u64::BITS - values.iter().fold(0, |all, value| all | value).leading_zeros()
+            values.iter().fold(0, |all, value| all | value).bit_width()
         }
         _ => {
             let values = values.as_primitive::<Decimal128Type>().values();
-            u128::BITS - values.iter().fold(0, |all, value| all | (value ^ (value >> 127))).leading_zeros()
+            values.iter().fold(0, |all, value| all | (value ^ (value >> 127))).cast_unsigned().bit_width()
         }
     }
 }
