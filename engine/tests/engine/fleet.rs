@@ -83,7 +83,9 @@ fn executors_of_another_build_get_nothing() {
     let t = Instant::now();
     let mut f = fleet(t);
     f.update(vec![executor(0, Running), executor(1, Running)], 2, String::new(), t);
-    assert!(f.met(0, BUILD.clone(), t) && !f.met(1, "0.0.9".into(), t));
+    f.met(0, BUILD.clone(), t);
+    f.met(1, "0.0.9".into(), t);
+    assert_eq!(Vec::from_iter(f.running().map(|executor| executor.number)), [0]);
     assert!(matches!(f.readiness(t), Readiness::Ready(r) if r.len() == 1 && r[0].number == 0));
     assert!(f.notices(t)[0].contains("0.0.9"), "{:?}", f.notices(t));
     // None is left, and no other will come: nobody has to wait for that.

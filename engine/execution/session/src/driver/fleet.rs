@@ -142,12 +142,11 @@ impl Fleet {
         is_news
     }
 
-    /// It has said which build it is. Whether it can be used: another build may read a plan otherwise than it was meant.
-    pub fn met(&mut self, number: u32, build: String, now: Instant) -> bool {
+    /// It has said which build it is. One of another build is not used, because it may read a plan otherwise than it was meant.
+    pub fn met(&mut self, number: u32, build: String, now: Instant) {
         let before = self.running().count();
         self.builds.insert(number, build);
         self.note_change(before, now);
-        !self.is_foreign(number)
     }
 
     /// Whether it has been heard of.

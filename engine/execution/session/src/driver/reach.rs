@@ -145,9 +145,8 @@ impl Reach {
                 return;
             }
             let Some(build) = self.build_of(&executor.address).await else { return self.lost(executor) };
-            if !self.fleet().met(executor.number, build, Instant::now()) {
-                self.0.changed.notify_one();
-            }
+            self.fleet().met(executor.number, build, Instant::now());
+            self.0.changed.notify_one();
         });
         join_all(asked).await;
     }

@@ -206,7 +206,9 @@ impl Runner {
 
     pub(super) fn fleet(&mut self, hosts: BTreeMap<String, String>) {
         self.give_up_excluded();
-        let executors = self.reach.running();
+        // One that has not been met may be of another build, or outside of the driver's shadow.
+        let mut executors = self.reach.running();
+        executors.retain(|executor| self.reach.fleet().knows(executor.number));
         let gone: Vec<String> = self.hosts.keys().filter(|w| !hosts.contains_key(*w)).cloned().collect();
         let moved: Vec<JobId> = match self.hosts == hosts {
             true => Vec::new(),
