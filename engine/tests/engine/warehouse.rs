@@ -368,3 +368,25 @@ async fn an_interrupted_replacement_counts_once_its_files_are_committed() {
         catalog.drop_table(&new).await.unwrap();
     }
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn another_account_is_refused_before_rows_are_written() {
+    use rustix::process::{Uid, geteuid};
+    use std::os::unix::fs::PermissionsExt;
+
+    let [site, _] = sites();
+    let catalog = site.open("w");
+    site.create(&catalog, "default", "first").await;
+    std::fs::set_permissions(&site.root, PermissionsExt::from_mode(0o755)).unwrap();
+    std::fs::set_permissions(site.path("w/_tables"), PermissionsExt::from_mode(0o555)).unwrap();
+    // Permissions do not hold for root. They are checked for the real user, which only this thread changes.
+    if geteuid().is_root() {
+        rustix::thread::set_thread_res_uid(Uid::from_raw(65534), Uid::ROOT, Uid::ROOT).unwrap();
+    }
+
+    let refused = catalog.new_location("default", "second").await;
+
+    assert_eq!(refused, Err(CatalogError::NotWritable(site.path("w/_tables"))));
+    std::fs::set_permissions(site.path("w/_tables"), PermissionsExt::from_mode(0o755)).unwrap();
+}

@@ -32,6 +32,10 @@ impl LakeFormat for Delta {
         FORMAT
     }
 
+    fn commit_directory(&self) -> &'static str {
+        crate::log::DIRECTORY
+    }
+
     fn rules(&self) -> FormatRules {
         FormatRules {
             is_serializable: true,

@@ -35,6 +35,10 @@ impl LakeFormat for Iceberg {
         FORMAT
     }
 
+    fn commit_directory(&self) -> &'static str {
+        "metadata"
+    }
+
     fn retention_properties(&self, retention_ms: i64) -> Properties {
         [("history.expire.max-snapshot-age-ms".to_owned(), retention_ms.to_string())].into()
     }

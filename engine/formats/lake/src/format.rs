@@ -46,6 +46,9 @@ pub trait LakeFormat: Debug + Send + Sync {
     /// As after `USING`.
     fn name(&self) -> &'static str;
 
+    /// Where the driver writes a commit, below the table's directory.
+    fn commit_directory(&self) -> &'static str;
+
     /// Touches nothing. `properties` are the settings below the catalog's name.
     fn catalog(&self, name: &str, properties: Properties, io: FileIO) -> Result<Arc<dyn LakeCatalog>>;
 

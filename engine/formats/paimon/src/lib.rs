@@ -32,6 +32,10 @@ impl LakeFormat for Paimon {
         FORMAT
     }
 
+    fn commit_directory(&self) -> &'static str {
+        "snapshot"
+    }
+
     fn retention_properties(&self, retention_ms: i64) -> Properties {
         [(expiry::TIME.to_owned(), format!("{retention_ms} ms"))].into()
     }

@@ -199,6 +199,11 @@ pub enum CatalogError {
         "cannot {action} {location}: {why}\nhint: --conf spark.sql.warehouse.dir=PATH chooses another warehouse"
     )]
     Storage { action: &'static str, location: String, why: String, is_denied: bool },
+    #[error(
+        "the account that runs the driver may not write to {0}\n\
+         hint: with --deploy-mode cluster the driver runs under the workers' account, which writes the tables' files"
+    )]
+    NotWritable(String),
     #[error("{0}")]
     Denied(String),
     #[error(
@@ -234,7 +239,7 @@ impl CatalogError {
             Self::NoCatalog { .. } => "42P08",
             Self::NoDatabase(_) => "42704",
             Self::NoTable(_) | Self::NotDropped(_) => "42P01",
-            Self::Denied(_) => "42501",
+            Self::Denied(_) | Self::NotWritable(_) => "42501",
             Self::Synced { .. } => "55006",
             Self::Unguarded => "0A000",
             Self::DatabaseExists(_) => "42P06",

@@ -24,7 +24,7 @@ pub use dropped::{ReplacedTable, says_external};
 pub use grants::{AclChange, Securable};
 pub(crate) use guard::Guard;
 pub use location::{WAREHOUSE_DIR, WarehouseSettings, below, normalized, overlap};
-pub use storage::Storage;
+pub use storage::{Storage, require_writable};
 
 use crate::authorization::{Caller, Privilege};
 use crate::catalog::{
@@ -329,6 +329,7 @@ impl Catalog for Warehouse {
         };
         let location = format!("{}/{}", directory.unwrap_or_default(), name.to_lowercase());
         self.first.storage.require_empty(&location).await?;
+        self.home(database).await?.require_writable(database)?;
         self.first.storage.delete_if_unused(&location).await;
         Ok(location)
     }

@@ -30,6 +30,14 @@ impl Root {
         format!("{}/{TABLES}/{}.json", self.directory(database), name.to_lowercase())
     }
 
+    /// Fails if the description of a new table could not be stored.
+    pub fn require_writable(&self, database: &str) -> Result<()> {
+        match self.storage {
+            Storage::Durable(_) => super::require_writable(&format!("{}/{TABLES}", self.directory(database))),
+            Storage::Memory(_) => Ok(()),
+        }
+    }
+
     pub async fn databases(&self) -> Result<Vec<String>> {
         let mut found = Vec::new();
         for child in self.storage.children(&self.location).await? {

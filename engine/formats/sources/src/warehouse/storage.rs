@@ -10,7 +10,8 @@ use firesteel_common::redacted;
 use futures::{StreamExt, TryStreamExt};
 use object_store::path::Path as ObjectPath;
 use object_store::{Error, ObjectStore, ObjectStoreExt, PutMode, UpdateVersion};
-use rustix::fs::{CWD, FlockOperation, RenameFlags, flock, renameat_with};
+use rustix::fs::{Access, CWD, FlockOperation, RenameFlags, flock, renameat_with};
+use rustix::io::Errno;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
@@ -342,6 +343,17 @@ async fn delete_objects(store: &dyn ObjectStore, paths: Vec<ObjectPath>) -> Resu
         }
     }
     Ok(())
+}
+
+/// Fails if this process could not create a file in a directory of a disk. A driver asks before executors write rows that it could
+/// neither commit nor delete.
+pub fn require_writable(directory: &str) -> Result<()> {
+    let directory = Path::new(directory.strip_prefix("file:").unwrap_or(directory));
+    let nearest = directory.ancestors().find(|above| above.is_absolute() && above.exists());
+    match nearest.map(|nearest| (nearest, rustix::fs::access(nearest, Access::WRITE_OK))) {
+        Some((nearest, Err(Errno::ACCESS))) => Err(CatalogError::NotWritable(nearest.display().to_string())),
+        _ => Ok(()),
+    }
 }
 
 fn failure(action: &'static str, location: &str, why: String, is_denied: bool) -> CatalogError {

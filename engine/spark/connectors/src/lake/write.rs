@@ -539,6 +539,9 @@ pub fn begin_lake(
     operation: &'static str,
 ) -> Result<LakeWrite, Condition> {
     cx.authorize_path(open.table.location(), Privilege::Modify)?;
+    let log = format!("{}/{}", open.table.location(), open.table.format().commit_directory());
+    firesteel_sources::warehouse::require_writable(&log)
+        .map_err(firesteel_spark_session::catalog::of_catalog)?;
     cx.note_output(|| {
         let table = &open.table;
         let format = table.format().name();

@@ -21,7 +21,7 @@ pub fn of_catalog(error: CatalogError) -> Condition {
         CatalogError::InvalidName(name) => named("INVALID_SCHEMA_OR_RELATION_NAME").with("name", name),
         CatalogError::LocationNotEmpty(path) => named("LOCATION_ALREADY_EXISTS").with("location", path),
         CatalogError::Conflict(_) => named("CONCURRENT_CATALOG_CHANGE"),
-        CatalogError::Denied(_) => named("INSUFFICIENT_PERMISSIONS"),
+        CatalogError::Denied(_) | CatalogError::NotWritable(_) => named("INSUFFICIENT_PERMISSIONS"),
         CatalogError::Synced { .. } => named("TABLE_IN_USE_BY_SYNC"),
         // As Spark answers a GRANT.
         CatalogError::Unguarded => Condition::new("INVALID_STATEMENT_OR_CLAUSE", "42601", error.to_string())
