@@ -5,7 +5,9 @@ use crate::registry::registry;
 use crate::settings::Settings;
 use crate::{driver, executor, kerberos, launch, local, local_executor, sample_data, spark, store};
 use clap::{Parser, Subcommand};
+use firesteel_common::settings::SHADOW_EXECUTORS;
 use firesteel_common::{DriverLaunch, ExecutorLaunch, OutputFormat};
+use firesteel_shadow::Shadow;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -122,7 +124,7 @@ fn key_value(text: &str) -> Result<(String, String), String> {
 pub fn main(freed: FreedMemory) -> ExitCode {
     freed.register();
     let cli = Cli::parse();
-    if let Some(Err(error)) = cli.shadow.as_deref().map(firesteel_shadow::Shadow::enter) {
+    if let Some(Err(error)) = cli.shadow.as_deref().map(Shadow::enter) {
         eprintln!("error: {error}");
         return ExitCode::from(1);
     }
@@ -172,6 +174,9 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
         Command::Executor { launch_fd, ready_fd, .. } => {
             let ready = ready_fd.map(launch::inherited).transpose()?;
             let launch: ExecutorLaunch = launch::document(launch_fd)?;
+            if let Some(orders) = launch.conf.get(SHADOW_EXECUTORS.about.name) {
+                Shadow::enter_as_executor(&launch.scratch_dir, serde_json::from_str(orders)?)?;
+            }
             // SAFETY: the only other thread waits for this one.
             unsafe { kerberos::use_login(&launch.conf, &launch.scratch_dir) }?;
             log_to_stderr("info");

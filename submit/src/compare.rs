@@ -6,7 +6,7 @@ use crate::own_command::{self, Report};
 use crate::run::Scratch;
 use crate::shadow::ShadowFlags;
 use clap::Args;
-use firesteel_shadow::{ShadowDirectory, ShadowError};
+use firesteel_shadow::{Event, ShadowDirectory, ShadowError};
 use serde::Serialize;
 use std::ffi::OsString;
 use std::io::Write;
@@ -120,6 +120,8 @@ struct Request<'a> {
 struct ShadowStep<'a> {
     directory: &'a Path,
     exports: &'a Path,
+    /// Where the exported rows are if not in `exports`, so that the executors of a cluster reach them.
+    exports_url: Option<&'a str>,
     is_inside: bool,
 }
 
@@ -144,20 +146,36 @@ fn compare_shadow(
     std::fs::create_dir_all(shadow.scratch()).map_err(unusable)?;
     let exports = Scratch::create_in(&shadow.scratch().join("exports")).map_err(unusable)?;
 
-    // The shadow is on this machine.
-    common.master.get_or_insert_with(|| firesteel_common::local::ALL_CORES.to_owned());
+    let store = shadow.store().map_err(Failure::usage)?;
+    let exports_url = store.map(|store| format!("{store}/exports/{:016x}", rand::random::<u64>()));
+    // Only this machine has what local mode has written to its disks.
+    if !has_only_run_on_cluster(&shadow.events().map_err(Failure::usage)?) {
+        common.master.get_or_insert_with(|| firesteel_common::local::ALL_CORES.to_owned());
+    }
+
     let step = |is_inside: bool, common: Common, submission: Submission| {
-        let request = Request {
-            flags,
-            shadow: Some(ShadowStep { directory: shadow.root(), exports: exports.path(), is_inside }),
+        let step = ShadowStep {
+            directory: shadow.root(),
+            exports: exports.path(),
+            exports_url: exports_url.as_deref(),
+            is_inside,
         };
-        let module = OwnModule { name: "compare", arguments: Vec::new() };
+        let request = Request { flags, shadow: Some(step) };
+        let module = OwnModule { name: "compare", arguments: addresses(&exports_url) };
         own_command::run(module, &request, Some(exports.path()), common, submission, started)
     };
 
     let inside = Submission { shadow: ShadowFlags::reading(shadow.root()), ..submission.clone() };
     step(true, Common { quiet: true, ..common.clone() }, inside)?;
     step(false, common, submission)
+}
+
+fn has_only_run_on_cluster(events: &[Event]) -> bool {
+    let mut jobs = events.iter().filter_map(|event| match event {
+        Event::Started { job, is_on_cluster, .. } if !job.is_empty() => Some(*is_on_cluster),
+        _ => None,
+    });
+    jobs.next() == Some(true) && jobs.all(|is_on_cluster| is_on_cluster)
 }
 
 /// The page shows rows of the tables.

@@ -241,7 +241,13 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     let key =
         submission.idempotency_key.clone().unwrap_or_else(|| format!("{:032x}", rand::random::<u128>()));
     application.check_mode(settings.spec.deploy_mode)?;
-    let shadow = shadow::ShadowRun::begin(&submission.shadow, &application, local.is_some(), common.quiet)?;
+    let cluster_mode = local.is_none().then_some(settings.spec.deploy_mode);
+    let shadow = shadow::ShadowRun::begin(&submission.shadow, &application, cluster_mode, common.quiet)?;
+    if let Some(shadow) = &shadow {
+        for settings in for_s3_warehouse.iter_mut().chain([&mut settings]) {
+            shadow.add_to(&mut settings.spec.conf)?;
+        }
+    }
     if submission.is_one_command && local.is_none() {
         if !settings.has_master() {
             return Err(Failure::usage("cluster mode needs a cluster").hint(one_command::FOR_A_CLUSTER));

@@ -5,9 +5,13 @@ use crate::cli::Submission;
 use crate::display::plural;
 use crate::exit::{self, Exit, Failure};
 use clap::Args;
-use firesteel_shadow::{AllowedHost, Event, Orders, OutputKind, SUPERVISOR_FLAG, ShadowDirectory, now_ms};
+use firesteel_common::DeployMode;
+use firesteel_common::settings::SHADOW_EXECUTORS;
+use firesteel_shadow::{
+    AllowedHost, Event, ExecutorOrders, Orders, OutputKind, SUPERVISOR_FLAG, ShadowDirectory, now_ms,
+};
 use rustix::fs::{FlockOperation, flock};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder, File};
 use std::net::ToSocketAddrs;
@@ -25,6 +29,9 @@ pub struct ShadowFlags {
     /// Read the real inputs, but change nothing outside of this directory; `firesteel compare DIR` then compares the outputs
     #[arg(id = "shadow", long = "shadow", value_name = "DIR", conflicts_with = "dry_run")]
     pub directory: Option<PathBuf>,
+    /// For a shadow run on a cluster, a directory in an object store or HDFS where the executors write; the shadow remembers it
+    #[arg(long, value_name = "URL", requires = "shadow", value_parser = parse_store)]
+    shadow_store: Option<String>,
     /// In a shadow run, a server that the job's own code may reach, and may change; may be repeated
     #[arg(long, value_name = "HOST:PORT", requires = "shadow")]
     allow_host: Vec<String>,
@@ -47,6 +54,8 @@ pub struct ShadowRun {
     pub directory: ShadowDirectory,
     flags: ShadowFlags,
     orders: Orders,
+    /// See [`ShadowDirectory::store`].
+    store: Option<String>,
     /// The number of events in the manifest before this run's.
     earlier_events: usize,
     quiet: bool,
@@ -55,15 +64,16 @@ pub struct ShadowRun {
 }
 
 impl ShadowRun {
-    /// `None` without `--shadow`. Waits for another run of the same shadow.
+    /// `None` without `--shadow`. `cluster_mode` is `None` in local mode. Waits for another run of the same shadow.
     pub fn begin(
         flags: &ShadowFlags,
         application: &Application,
-        is_local: bool,
+        cluster_mode: Option<DeployMode>,
         quiet: bool,
     ) -> Result<Option<Rc<Self>>, Failure> {
         let Some(path) = &flags.directory else { return Ok(None) };
-        check_enforceable(application, is_local)?;
+        check_enforceable(application, cluster_mode)?;
+        let is_on_cluster = cluster_mode.is_some();
 
         let unusable =
             |error: std::io::Error| Failure::usage(format!("cannot use {}: {error}", path.display()));
@@ -89,6 +99,8 @@ impl ShadowRun {
         DirBuilder::new().recursive(true).mode(0o700).create(directory.scratch()).map_err(unusable)?;
         let _ = fs::remove_file(directory.failure_file());
 
+        let store = choose_store(&directory, flags.shadow_store.as_deref(), is_on_cluster)?;
+
         let events = directory.events().map_err(Failure::usage)?;
         let earlier_events = events.len();
         let job = if flags.is_reader { String::new() } else { job_name(application) };
@@ -98,7 +110,7 @@ impl ShadowRun {
                 "if the job appends, name a new directory",
             );
         }
-        directory.note(&Event::Started { job, time_ms: now_ms() }).map_err(Failure::usage)?;
+        directory.note(&Event::Started { job, time_ms: now_ms(), is_on_cluster }).map_err(Failure::usage)?;
 
         let orders = Orders {
             directory: directory.root().to_owned(),
@@ -110,10 +122,22 @@ impl ShadowRun {
             directory,
             flags: flags.clone(),
             orders,
+            store,
             earlier_events,
             quiet,
             _lock: lock,
         })))
+    }
+
+    /// Workers and executors read the setting. It also makes the store one of the places for which logins are found.
+    pub fn add_to(&self, conf: &mut BTreeMap<String, String>) -> Result<(), Failure> {
+        let Some(store) = self.store.clone() else { return Ok(()) };
+        let orders = ExecutorOrders { store, allowed_hosts: self.orders.allowed_hosts.clone() };
+        conf.insert(
+            SHADOW_EXECUTORS.about.name.to_owned(),
+            serde_json::to_string(&orders).map_err(Failure::usage)?,
+        );
+        Ok(())
     }
 
     /// The engine under its supervisor.
@@ -192,7 +216,11 @@ impl ShadowRun {
 
     fn report(&self, outputs: &BTreeSet<String>, has_succeeded: bool) {
         let shown = self.flags.directory.as_deref().unwrap_or(self.directory.root()).display();
-        exit::note(&format!("shadow run: {} diverted to {shown}", plural(outputs.len() as u64, "output")));
+        let store = self.store.as_ref().map(|store| format!(" and {store}")).unwrap_or_default();
+        exit::note(&format!(
+            "shadow run: {} diverted to {shown}{store}",
+            plural(outputs.len() as u64, "output")
+        ));
         for output in outputs.iter().take(OUTPUTS_SHOWN) {
             exit::note(&format!("- {output}"));
         }
@@ -260,13 +288,15 @@ pub fn check_place_of_flag(submission: &Submission) -> Result<(), Failure> {
     Ok(())
 }
 
-fn check_enforceable(application: &Application, is_local: bool) -> Result<(), Failure> {
+fn check_enforceable(application: &Application, cluster_mode: Option<DeployMode>) -> Result<(), Failure> {
     if !cfg!(target_os = "linux") {
         return Err(Failure::usage("a shadow run cannot be enforced on this system").hint(NEEDS));
     }
-    if !is_local {
-        return Err(Failure::usage("a shadow run works only in local mode, and a cluster is named")
-            .hint("add --master 'local[*]'; large jobs spill to disk"));
+    if cluster_mode == Some(DeployMode::Cluster) {
+        return Err(Failure::usage(
+            "the driver of a shadow run has to be on this machine, where the shadow's directory is",
+        )
+        .hint("add --deploy-mode client"));
     }
     if application.is_gateway() {
         return Err(Failure::usage("a shadow run cannot hold a Python that is running already")
@@ -277,6 +307,58 @@ fn check_enforceable(application: &Application, is_local: bool) -> Result<(), Fa
             "a shadow run is for PySpark, jars and SQL: a program is its own engine, so its writes cannot be diverted",
         )),
         _ => Ok(()),
+    }
+}
+
+/// The shadow gets a directory of its own below the URL. Readers of tables pass over a name that begins so.
+const STORE_DIRECTORY: &str = "/_firesteel-shadow-";
+
+fn parse_store(text: &str) -> Result<String, &'static str> {
+    const SCHEMES: [&str; 11] =
+        ["s3", "s3a", "s3n", "gs", "oss", "hdfs", "az", "abfs", "abfss", "wasb", "wasbs"];
+    let is_store = text.split_once("://").is_some_and(|(scheme, rest)| {
+        SCHEMES.contains(&scheme) && !rest.is_empty() && !rest.starts_with('/')
+    });
+    let is_plain = !text.contains(|letter: char| !letter.is_ascii_graphic() || "?#%*{}[]".contains(letter))
+        && firesteel_common::redacted(text) == text;
+    if !is_store || !is_plain {
+        return Err(
+            "write it as s3a://scratch/trials or hdfs://namenode/tmp/trials, without a login or special characters",
+        );
+    }
+
+    let (scheme, rest) = text.split_once("://").unwrap_or_default();
+    Ok(format!("{scheme}://{}", Vec::from_iter(rest.split('/').filter(|name| !name.is_empty())).join("/")))
+}
+
+/// The URL of the shadow's directory in a store, which its first run with objects has to name.
+fn choose_store(
+    directory: &ShadowDirectory,
+    named: Option<&str>,
+    is_on_cluster: bool,
+) -> Result<Option<String>, Failure> {
+    match (directory.store().map_err(Failure::usage)?, named) {
+        (Some(known), Some(named))
+            if known.rsplit_once(STORE_DIRECTORY).is_none_or(|(above, _)| above != named) =>
+        {
+            Err(Failure::usage(format!("this shadow has its objects in {known}"))
+                .hint("leave out --shadow-store, or name a new directory with --shadow"))
+        }
+        (Some(known), _) => Ok(Some(known)),
+        (None, Some(_)) if directory.stores().exists() || directory.recordings().exists() => Err(
+            Failure::usage("this shadow has its objects on this machine, where executors cannot read them")
+                .hint("name a new directory with --shadow, and give --shadow-store to its first run"),
+        ),
+        (None, Some(named)) => {
+            let url = format!("{named}{STORE_DIRECTORY}{:016x}", rand::random::<u64>());
+            directory.set_store(&url).map_err(Failure::usage)?;
+            Ok(Some(url))
+        }
+        (None, None) if is_on_cluster => {
+            Err(Failure::usage("a shadow run on a cluster needs a directory that all executors can write to")
+                .hint("add --shadow-store s3a://scratch/trials, or run it here with --master 'local[*]'"))
+        }
+        (None, None) => Ok(None),
     }
 }
 

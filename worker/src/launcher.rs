@@ -20,10 +20,12 @@ use crate::shuffle::usage::disk;
 use crate::supervisor::in_words;
 use crate::supervisor::spec::{End, Keep, Logs, Report, Spec, command};
 use crate::workdir::WorkDir;
+use firesteel_common::settings::SHADOW_EXECUTORS;
 use firesteel_common::{
     Authorities, MasterUrl, MemorySize, PortRange, ProcessEnd, ProcessId, Secret, WorkerId, hex, is_address,
 };
 use firesteel_proto::masters::Masters;
+use firesteel_shadow::ExecutorOrders;
 use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -539,6 +541,9 @@ async fn prepare(context: &Context, mut launch: Launch, record: &LaunchRecord) -
         sandbox.files.lent.clone_from(&payload.archives);
         sandbox.files.devices = context.inventory.devices(&launch.addresses);
     }
+    if let Some(orders) = launch.conf.get(SHADOW_EXECUTORS.about.name) {
+        confine_to_shadow(&mut sandbox, &launch.id, orders)?;
+    }
     if let Some(user) = launch.user.clone().filter(|user| sandbox.mounts && user.guarded_warehouse.is_some())
     {
         let tables = tokio::task::spawn_blocking(move || crate::warehouse::table_rules(&user, now_ms()));
@@ -553,6 +558,22 @@ async fn prepare(context: &Context, mut launch: Launch, record: &LaunchRecord) -
     let mut spec = orders(context, &launch.id, scratch, payload, sandbox, keep);
     spec.env.extend(crate::equipment::environment(&launch.addresses));
     Ok(spec)
+}
+
+fn confine_to_shadow(sandbox: &mut Sandbox, id: &ProcessId, orders: &str) -> Result<(), String> {
+    let name = SHADOW_EXECUTORS.about.name;
+    let orders: ExecutorOrders =
+        serde_json::from_str(orders).map_err(|error| format!("{name} cannot be read: {error}"))?;
+    if matches!(id, ProcessId::Driver { .. }) {
+        return Err(format!("{name} is set by --shadow, whose driver runs in client mode"));
+    }
+
+    match sandbox.confine_to_shadow(orders.allowed_hosts) {
+        true => Ok(()),
+        false => Err("this worker cannot enforce a shadow run: its sandbox lacks mount namespaces or seccomp\n\
+                      hint: `submit workers` says what each worker isolates; --master 'local[*]' needs no worker"
+            .to_owned()),
+    }
 }
 
 fn orders(

@@ -364,7 +364,9 @@ fn candidates(wishes: &Wishes, is_root: bool, places: &Places<'_>) -> Vec<Sandbo
         ports: None,
         refused_ports: wishes.refused_ports.clone(),
         seccomp: true,
+        shadow_hosts: None,
         files: FileRules {
+            is_read_only: false,
             work_dir: Some(places.workdir.root().to_owned()),
             own: Vec::new(),
             lent: Vec::new(),

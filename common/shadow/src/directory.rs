@@ -2,7 +2,7 @@
 
 use crate::manifest::Event;
 use std::fs::{self, DirBuilder, File};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 pub const FORMAT: &str = "1";
 const FORMAT_FILE: &str = "firesteel-shadow";
 const MANIFEST: &str = "manifest.jsonl";
+const STORE_FILE: &str = "store-url";
 /// It holds production rows.
 const PRIVATE: u32 = 0o700;
 
@@ -21,6 +22,10 @@ pub enum ShadowError {
     NotEmpty(PathBuf),
     #[error("{0} is a shadow of a newer Firesteel\nhint: name a new directory")]
     Newer(PathBuf),
+    #[error("{0}")]
+    Refused(String),
+    #[error("the worker has not confined this executor to its shadow\nhint: upgrade the worker")]
+    NotConfined,
     #[error("cannot use {path}: {source}")]
     Io { path: PathBuf, source: io::Error },
     #[error("{path} is damaged: {source}\nhint: run the jobs again with a new directory")]
@@ -68,6 +73,11 @@ impl ShadowDirectory {
         })
     }
 
+    /// An executor has only a manifest, for its refusals. Its supervisor makes that in the scratch directory.
+    pub fn of_executor(scratch: &Path) -> Self {
+        Self { root: scratch.to_owned() }
+    }
+
     pub fn root(&self) -> &Path {
         &self.root
     }
@@ -112,19 +122,52 @@ impl ShadowDirectory {
         self.scratch().join("failure")
     }
 
-    /// One call of the kernel appends the line, so several processes may note at once.
+    /// The URL of the directory in an object store or HDFS that has the shadow's objects, if they are not in [`Self::stores`].
+    pub fn store(&self) -> Result<Option<String>, ShadowError> {
+        let path = self.root.join(STORE_FILE);
+        match fs::read_to_string(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            url => url.map(Some).map_err(ShadowError::at(&path)),
+        }
+    }
+
+    pub fn set_store(&self, url: &str) -> Result<(), ShadowError> {
+        let path = self.root.join(STORE_FILE);
+        let unfinished = self.scratch().join(STORE_FILE);
+        fs::write(&unfinished, url)
+            .and_then(|()| fs::rename(&unfinished, &path))
+            .map_err(ShadowError::at(&path))
+    }
+
+    pub fn manifest(&self) -> PathBuf {
+        self.root.join(MANIFEST)
+    }
+
+    /// For [`Event::append_to`].
+    pub fn open_manifest(&self) -> Result<File, ShadowError> {
+        let path = self.manifest();
+        File::options().create(true).append(true).open(&path).map_err(ShadowError::at(&path))
+    }
+
     pub fn note(&self, event: &Event) -> Result<(), ShadowError> {
-        let path = self.root.join(MANIFEST);
-        let append = || {
-            let mut line = serde_json::to_vec(event)?;
-            line.push(b'\n');
-            File::options().create(true).append(true).open(&path)?.write_all(&line)
-        };
-        append().map_err(ShadowError::at(&path))
+        event.append_to(&self.open_manifest()?).map_err(ShadowError::at(&self.manifest()))
+    }
+
+    /// Whether the runs have written, replaced or deleted a file at this path of a disk, or below it.
+    pub fn has_changed_on_disk(&self, path: &Path) -> bool {
+        fn has_files(path: &Path) -> bool {
+            match fs::symlink_metadata(path) {
+                Ok(found) if found.is_dir() => {
+                    fs::read_dir(path).into_iter().flatten().flatten().any(|entry| has_files(&entry.path()))
+                }
+                found => found.is_ok(),
+            }
+        }
+        has_files(&self.disk().join(path.strip_prefix("/").unwrap_or(path)))
     }
 
     pub fn events(&self) -> Result<Vec<Event>, ShadowError> {
-        let path = self.root.join(MANIFEST);
+        let path = self.manifest();
         let text = match fs::read_to_string(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
             text => text.map_err(ShadowError::at(&path))?,

@@ -7,5 +7,5 @@ mod process;
 
 pub use directory::{FORMAT, ShadowDirectory, ShadowError, without_links};
 pub use manifest::{Event, Output, OutputKind, Variation, now_ms};
-pub use orders::{AllowedHost, Orders, SUPERVISOR_FLAG};
-pub use process::Shadow;
+pub use orders::{AllowedHost, ExecutorOrders, Orders, SUPERVISOR_FLAG};
+pub use process::{Role, Shadow};

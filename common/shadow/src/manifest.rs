@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Write};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// One run follows another, so each event belongs to the last `Started` before it.
@@ -11,6 +13,8 @@ pub enum Event {
     Started {
         job: String,
         time_ms: u64,
+        #[serde(default)]
+        is_on_cluster: bool,
     },
     Read {
         location: String,
@@ -58,7 +62,7 @@ pub struct Output {
     pub is_append: bool,
     /// Of a database's table that is appended to.
     pub rows_before: Option<u64>,
-    /// For a database's table or a topic: the Parquet files with the rows, below the shadow's directory.
+    /// For a database's table or a topic: the path or URL of the Parquet files with the rows.
     pub recording: Option<String>,
 }
 
@@ -83,6 +87,15 @@ pub enum Variation {
     RowOrder,
     Random,
     Clock,
+}
+
+impl Event {
+    /// One call of the kernel appends the line, so several processes may note at once.
+    pub fn append_to(&self, mut manifest: &File) -> io::Result<()> {
+        let mut line = serde_json::to_vec(self)?;
+        line.push(b'\n');
+        manifest.write_all(&line)
+    }
 }
 
 impl Output {

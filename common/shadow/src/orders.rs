@@ -1,4 +1,4 @@
-//! What `submit` tells the supervisor of a shadow run.
+//! What `submit` tells the supervisor of a shadow run, and on a cluster its workers and executors.
 
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -15,6 +15,14 @@ pub struct Orders {
     pub allowed_hosts: Vec<AllowedHost>,
     /// The only descriptor that the engine inherits, beside the standard ones.
     pub launch_fd: Option<i32>,
+}
+
+/// As JSON, the value of the setting `firesteel.shadow.executors`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ExecutorOrders {
+    /// See [`ShadowDirectory::store`](crate::ShadowDirectory::store).
+    pub store: String,
+    pub allowed_hosts: Vec<AllowedHost>,
 }
 
 /// A server that user code may connect to.

@@ -2,6 +2,7 @@
 
 use crate::directory::{ShadowDirectory, ShadowError};
 use crate::manifest::{Event, Output, Variation, now_ms};
+use crate::orders::ExecutorOrders;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,11 +11,26 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
+const RUN_LOCALLY: &str = "run this job with --master 'local[*]', which can use the same shadow";
+
 static SHADOW: OnceLock<Shadow> = OnceLock::new();
+
+/// Which part of a run this process is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Role {
+    /// The driver and the executor of local mode.
+    Local,
+    /// The driver of a run on a cluster.
+    Driver,
+    Executor,
+}
 
 #[derive(Debug)]
 pub struct Shadow {
     pub directory: ShadowDirectory,
+    pub role: Role,
+    /// See [`ShadowDirectory::store`].
+    pub store: Option<String>,
     known: Mutex<Known>,
     /// Held while a catalog's file is changed.
     catalog_lock: Mutex<()>,
@@ -50,14 +66,46 @@ impl Known {
     }
 }
 
+/// The directory in which a glob pattern begins. Any other path stays as it is.
+fn above_pattern(path: &str) -> &str {
+    match path.split_once(['*', '?', '[', '{']) {
+        Some((start, _)) => start.rsplit_once('/').map_or("", |(directory, _)| directory),
+        None => path,
+    }
+}
+
 impl Shadow {
     /// For the rest of this process.
     pub fn enter(path: &Path) -> Result<(), ShadowError> {
         let directory = ShadowDirectory::open(path)?;
+        let events = directory.events()?;
+        let last_start = events.iter().rfind(|event| matches!(event, Event::Started { .. }));
+        let role = match last_start {
+            Some(Event::Started { is_on_cluster: true, .. }) => Role::Driver,
+            _ => Role::Local,
+        };
+
         let mut known = Known::default();
-        directory.events()?.iter().for_each(|event| known.learn(event));
-        SHADOW.get_or_init(|| Self { directory, known: Mutex::new(known), catalog_lock: Mutex::default() });
+        events.iter().for_each(|event| known.learn(event));
+        let store = directory.store()?;
+        Self::install(directory, role, store, known);
         Ok(())
+    }
+
+    /// For the rest of this process, whose supervisor has to have taken the disks and its children's network.
+    pub fn enter_as_executor(scratch: &Path, orders: ExecutorOrders) -> Result<(), ShadowError> {
+        let directory = ShadowDirectory::of_executor(scratch);
+        if !directory.manifest().is_file() {
+            return Err(ShadowError::NotConfined);
+        }
+
+        Self::install(directory, Role::Executor, Some(orders.store), Known::default());
+        Ok(())
+    }
+
+    fn install(directory: ShadowDirectory, role: Role, store: Option<String>, known: Known) {
+        let known = Mutex::new(known);
+        SHADOW.get_or_init(|| Self { directory, role, store, known, catalog_lock: Mutex::default() });
     }
 
     pub fn current() -> Option<&'static Self> {
@@ -83,10 +131,35 @@ impl Shadow {
         self.note_once(format!("{event:?}"), event)
     }
 
+    /// Workers see the real disks, so on a cluster this fails for what the shadow has changed there.
+    pub fn note_input(&self, location: String) -> Result<(), ShadowError> {
+        if self.is_on_disk_of_cluster(&location)
+            && self.directory.has_changed_on_disk(above_pattern(&location).as_ref())
+        {
+            let what =
+                format!("a read of {location} on a cluster, whose workers lack the shadow's changes to it");
+            return Err(ShadowError::Refused(self.refuse(&what, RUN_LOCALLY)));
+        }
+        self.note(&Event::Read { location })
+    }
+
+    /// Before any write.
     pub fn note_output(&self, output: Output, source_line: &str) -> Result<(), ShadowError> {
+        if self.is_on_disk_of_cluster(&output.location) {
+            let what = format!(
+                "a write to {} on a cluster, where only object stores and HDFS are diverted",
+                output.location
+            );
+            return Err(ShadowError::Refused(self.refuse(&what, RUN_LOCALLY)));
+        }
+
         let identity = format!("{output:?}");
         let event = Event::Wrote { output, source_line: source_line.to_owned(), time_ms: now_ms() };
         self.note_once(identity, &event)
+    }
+
+    fn is_on_disk_of_cluster(&self, location: &str) -> bool {
+        self.role == Role::Driver && location.starts_with('/')
     }
 
     /// Notes the refusal, so that it is reported even if the script catches the error. Returns the error's message.
@@ -94,6 +167,23 @@ impl Shadow {
         let unnoted = self.note(&Event::Refused { what: what.to_owned() }).err();
         let unnoted = unnoted.map(|error| format!(" ({error})")).unwrap_or_default();
         format!("a shadow run refuses {what}; {way_out}{unnoted}")
+    }
+
+    /// All that the manifest has. An executor's driver asks for them.
+    pub fn refusals(&self) -> Result<Vec<String>, ShadowError> {
+        let refusals = self.directory.events()?.into_iter().filter_map(|event| match event {
+            Event::Refused { what } => Some(what),
+            _ => None,
+        });
+        Ok(refusals.collect())
+    }
+
+    /// Where recordings are: the executors of a cluster can write only to the shadow's store.
+    pub fn recordings(&self) -> String {
+        match &self.store {
+            Some(store) => format!("{store}/recordings"),
+            None => self.directory.recordings().display().to_string(),
+        }
     }
 
     /// Those of all runs so far.

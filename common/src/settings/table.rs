@@ -202,6 +202,8 @@ table! {
             },
             Cluster, REQUIRE_AXES, "",
             "axes of isolation that a worker must enforce as well as can be";
+        SHADOW_EXECUTORS: String = Type { words: "JSON", example: "{}", ..TEXT }, Cluster, "firesteel.shadow.executors", "",
+            "holds the executors to a shadow; `--shadow` sets it on a cluster, and it is not for people";
         WORKING_DIRECTORY: String = Type {
                 words: "an absolute path",
                 example: "/data",

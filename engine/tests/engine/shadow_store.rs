@@ -1,6 +1,6 @@
 //! The object store of a shadow run, beside a store that is really changed.
 
-use firesteel_engine::store::shadow::ShadowStore;
+use firesteel_engine::store::shadow::{Area, ShadowStore, Sharing};
 use futures::TryStreamExt;
 use object_store::memory::InMemory;
 use object_store::path::Path;
@@ -12,17 +12,21 @@ use std::sync::Arc;
 const KEYS: [&str; 8] = ["t", "t-1", "t/a", "t/b", "t/k=1/a", "t/k=1/b", "t/k=2/a", "u/a"];
 const DIRECTORIES: [&str; 5] = ["", "t", "t/k=1", "t/k=2", "u"];
 
-fn shadow_of(real: &Arc<InMemory>, directory: &std::path::Path) -> ShadowStore {
-    let outputs = || BTreeSet::from(["t".to_owned()]);
-    ShadowStore::open(Arc::clone(real) as _, directory.to_owned(), Arc::new(outputs)).unwrap()
+fn shadow_of(real: &Arc<InMemory>, journal: &std::path::Path, area: &Area, sharing: Sharing) -> ShadowStore {
+    let outputs = move || BTreeSet::from_iter((sharing != Sharing::AsExecutor).then(|| "t".to_owned()));
+    ShadowStore::open(Arc::clone(real) as _, journal.to_owned(), area.clone(), sharing, Arc::new(outputs))
+        .unwrap()
+}
+
+async fn content(store: &dyn ObjectStore, key: &str) -> Option<bytes::Bytes> {
+    store.get(&key.into()).await.ok()?.bytes().await.ok()
 }
 
 /// All that a reader can find out.
 async fn seen(store: &dyn ObjectStore) -> Result<Vec<String>> {
     let mut lines = Vec::new();
     for key in KEYS {
-        let content = async { store.get(&key.into()).await?.bytes().await };
-        lines.push(format!("{key}: {:?}", content.await.ok()));
+        lines.push(format!("{key}: {:?}", content(store, key).await));
     }
     for directory in DIRECTORIES.map(Path::from) {
         let listed: Vec<_> = store
@@ -52,6 +56,12 @@ async fn change(store: &dyn ObjectStore, (kind, from, to): (u8, &str, &str), con
         3 => store.delete(&to).await,
         4 => store.copy(&from, &to).await,
         5 => store.copy_if_not_exists(&from, &to).await,
+        6 => {
+            let mut upload = store.put_multipart(&to).await?;
+            upload.put_part(content.into()).await?;
+            upload.complete().await.map(drop)
+        }
+        7 if from != to => store.rename(&from, &to).await,
         _ => store.rename_if_not_exists(&from, &to).await,
     }
 }
@@ -62,7 +72,8 @@ proptest! {
     #[test]
     fn it_looks_like_a_changed_store_and_changes_none(
         existing in prop::sample::subsequence(KEYS.to_vec(), 0..=KEYS.len()),
-        steps in prop::collection::vec((0..7u8, prop::sample::select(&KEYS[..]), prop::sample::select(&KEYS[..])), 1..12),
+        steps in prop::collection::vec(((0..9u8, prop::sample::select(&KEYS[..]), prop::sample::select(&KEYS[..])), any::<bool>()), 1..12),
+        is_on_cluster: bool,
     ) {
         let directory = tempfile::tempdir().unwrap();
         tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {
@@ -72,19 +83,37 @@ proptest! {
             }
             let before = seen(real.as_ref()).await.unwrap();
             let changed = real.fork();
-            let shadow = shadow_of(&real, &directory.path().join("first"));
+            let (area, sharing) = match is_on_cluster {
+                true => (Area::new(Arc::new(InMemory::new()), "area".into()), Sharing::AsDriver),
+                false => (Area::on_disk(&directory.path().join("area")).unwrap(), Sharing::Alone),
+            };
+            let shadow = shadow_of(&real, &directory.path().join("first"), &area, sharing);
+            let executor = shadow_of(&real, &directory.path().join("executor"), &area, Sharing::AsExecutor);
 
-            for (number, step) in steps.into_iter().enumerate() {
-                let outcome = change(&shadow, step, format!("step {number}")).await;
+            for (number, (step, is_of_executor)) in steps.into_iter().enumerate() {
+                // An executor gets its keys from the driver, which names no real object that it has deleted.
+                let mut is_of_executor = is_of_executor && is_on_cluster;
+                for key in [step.1, step.2] {
+                    is_of_executor &= content(&changed, key).await.is_some() || content(real.as_ref(), key).await.is_none();
+                }
+                let outcome = change(if is_of_executor { &executor } else { &shadow }, step, format!("step {number}")).await;
                 let expected = change(&changed, step, format!("step {number}")).await;
                 assert_eq!(outcome.is_ok(), expected.is_ok(), "{outcome:?}");
-                assert_eq!(seen(&shadow).await.unwrap(), seen(&changed).await.unwrap());
+
+                // News of several steps pile up meanwhile.
+                if !is_of_executor {
+                    assert_eq!(seen(&shadow).await.unwrap(), seen(&changed).await.unwrap());
+                }
+                for key in KEYS.into_iter().filter(|_| is_on_cluster) {
+                    let expected = content(&changed, key).await;
+                    assert!(expected.is_none() || content(&executor, key).await == expected, "{key}");
+                }
             }
             assert_eq!(seen(real.as_ref()).await.unwrap(), before);
 
             // Under another name it is read from its journal, as by a later run.
             let _ = std::fs::rename(directory.path().join("first"), directory.path().join("later"));
-            let later = shadow_of(&real, &directory.path().join("later"));
+            let later = shadow_of(&real, &directory.path().join("later"), &area, sharing);
             assert_eq!(seen(&later).await.unwrap(), seen(&changed).await.unwrap());
         });
     }
@@ -95,7 +124,8 @@ async fn a_table_that_it_has_written_does_not_show_what_production_adds() {
     let directory = tempfile::tempdir().unwrap();
     let real = Arc::new(InMemory::new());
     real.put(&"t/a".into(), "old".into()).await.unwrap();
-    let shadow = shadow_of(&real, directory.path());
+    let shadow =
+        shadow_of(&real, directory.path(), &Area::on_disk(directory.path()).unwrap(), Sharing::Alone);
     shadow.put(&"t/b".into(), "ours".into()).await.unwrap();
     let before = seen(&shadow).await.unwrap();
 

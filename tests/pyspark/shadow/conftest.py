@@ -2,6 +2,8 @@
 
 import json
 import os
+import select
+import socket
 import subprocess
 import sys
 import textwrap
@@ -10,34 +12,37 @@ from pathlib import Path
 import pytest
 
 PRELUDE = """\
-import os, sys, threading
+import os, socket, sys, threading
 from pyspark.sql import SparkSession, functions as F
 spark = SparkSession.builder.getOrCreate()
 sql = spark.sql
 def rows(frame): print(sorted(map(tuple, (sql(frame) if isinstance(frame, str) else frame).collect()), key=str))
 def numbers(start, end): return spark.range(start, end).select("id", (F.col("id") % 2).cast("int").alias("k"))
 
-# With HALFWAY set, a write of these rows stops in a task, and the job says so.
+# With HALFWAY set, a write of these rows stops in a task, which then calls that port.
 def stalling(frame):
     if "HALFWAY" not in os.environ: return frame
+    port = int(os.environ["HALFWAY"])
     def wait(value):
-        open(signal, "w").write("x")
+        socket.create_connection(("127.0.0.1", port)).close()
         threading.Event().wait()
-    signal = os.path.abspath("halfway")
-    os.mkfifo(signal)
-    threading.Thread(target=lambda: (open(signal).read(), print("halfway")), daemon=True).start()
     return frame.filter(F.udf(wait, "boolean")(frame.columns[0]))
 """
 
 
 class Team:
-    """A working directory, and beside it the shadows."""
+    """A working directory, and beside it the shadows. With MASTER, jobs run on that cluster."""
 
     def __init__(self, home):
         self.home = home
         self.work = home / "work"
         self.work.mkdir()
         self.flags = os.environ.get("STORE_FLAGS", "").split()
+        self.bucket = Path(os.environ["BUCKET_DIRECTORY"]) if "BUCKET_DIRECTORY" in os.environ else None
+        self.is_on_cluster = "MASTER" in os.environ
+        if self.is_on_cluster:
+            self.flags += [f"--master={os.environ['MASTER']}", "--executor-cores=1"]
+        self.shadow_store = "s3a://tables"
         (home / "firesteel").symlink_to(os.environ["SUBMIT"])
         kept = {name: value for name, value in os.environ.items() if name.startswith(("AWS_", "DATABASE_"))}
         path = f"{Path(sys.executable).parent}:/usr/bin:/bin"
@@ -45,6 +50,8 @@ class Team:
 
     def line(self, code, *flags, name="job.py"):
         (self.home / name).write_text(PRELUDE + textwrap.dedent(code))
+        if self.is_on_cluster and any(flag.startswith("--shadow=") for flag in flags):
+            flags = (*flags, f"--shadow-store={self.shadow_store}")
         return ["run", *flags, *self.flags, f"../{name}"]
 
     def command(self, *words):
@@ -67,13 +74,17 @@ class Team:
         return done.stderr.partition("the shadow run has refused:")[2]
 
     def kill_halfway(self, code):
-        line = [self.home / "firesteel", *self.line(code, "--shadow=../killed")]
-        variables = {**self.variables, "HALFWAY": "1"}
-        with subprocess.Popen(line, cwd=self.work, env=variables, stdout=subprocess.PIPE) as job:
-            assert b"halfway\n" in iter(job.stdout.readline, b"")
-            job.kill()
-            # Its end says that no process of the job is left.
-            job.stdout.read()
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            port = server.getsockname()[1]
+            line = [self.home / "firesteel", *self.line(code, "--shadow=../killed", f"--allow-host=127.0.0.1:{port}")]
+            variables = {**self.variables, "HALFWAY": str(port)}
+            with subprocess.Popen(line, cwd=self.work, env=variables, stdout=subprocess.PIPE) as job:
+                ended = os.pidfd_open(job.pid)
+                assert select.select([server, ended], [], [])[0] == [server]
+                os.close(ended)
+                job.kill()
+                # Its end says that no process of the driver is left.
+                job.stdout.read()
 
     def compare(self, *flags):
         done = self.command("compare", "../shadow", "-o", "json", *flags, *self.flags)
@@ -84,8 +95,8 @@ class Team:
 
     def files(self):
         """All that is known of the disk, and of MinIO's."""
-        roots = [self.work, *map(Path, filter(None, [os.environ.get("BUCKET_DIRECTORY")]))]
-        paths = [path for root in roots for path in root.rglob("*")]
+        roots = filter(None, [self.work, self.bucket])
+        paths = [path for root in roots for path in root.rglob("*") if "/_firesteel-shadow-" not in str(path)]
         return {path: path.is_file() and (path.read_bytes(), path.stat().st_ctime_ns) for path in paths}
 
     def prove(self, code, outputs, state=lambda: None):

@@ -76,7 +76,9 @@ def test_what_cannot_be_held_does_not_start(team, server):
     (team.work / "full/file").touch()
     master = f"--master=firesteel://127.0.0.1:{server.getsockname()[1]}"
     for words, answer in [
-        (team.line("", "--shadow=../s", master), "only in local mode"),
+        (team.line("", "--shadow=../s", master), "add --shadow-store"),
+        (team.line("", "--shadow=../s", master, "--deploy-mode=cluster"), "--deploy-mode client"),
+        (team.line("", "--shadow=../s", master, "--shadow-store=/tmp/trials"), "s3a://scratch/trials"),
         (team.line("", "--shadow=full"), "has other files"),
         (["run", "--shadow=../s", "/bin/true"], "a program is its own engine"),
         (["sql", "--shadow=../s", "-e", "SHOW SYNCS"], "statements of syncs"),

@@ -10,4 +10,5 @@ def test_a_metastore_over_hdfs(team, tmp_path_factory):
                 f"--conf=spark.hadoop.fs.defaultFS={hdfs.url}",
                 f"--conf=spark.hadoop.hive.metastore.uris={metastore.uri}",
             ]
+            team.shadow_store = f"{hdfs.url}/trials"
             metastore_job.prove(team, f"{hdfs.url}/data")

@@ -1,10 +1,10 @@
 //! Shadow runs. The jobs are in `tests/pyspark/shadow`; another user's rights are tried here, with a shell in the engine's place.
 
-use firesteel_tests::cluster::binary;
+use firesteel_tests::cluster::{Cluster, binary};
 use firesteel_tests::databases::{Database, Kind};
 use firesteel_tests::kafka::Broker;
 use firesteel_tests::minio::Minio;
-use firesteel_tests::pyspark::{environment, file, installed, library};
+use firesteel_tests::pyspark::{environment, file, installed, library, with_workers};
 use firesteel_tests::s3::{self, S3};
 use firesteel_tests::{Share, not_tested, pytest, tools};
 use std::fs::{self, Permissions};
@@ -34,24 +34,51 @@ fn user_code_is_held_and_differences_are_reported() {
 
 #[test]
 fn production_stays_unchanged() {
-    for place in Share::of(0, 7).take(["kafka", "disk", "minio", "postgres", "hadoop", "mariadb", "catalogs"])
-    {
+    let places = [
+        "kafka",
+        "disk",
+        "minio",
+        "postgres",
+        "hadoop",
+        "mariadb",
+        "catalogs",
+        "minio-cluster",
+        "hadoop-cluster",
+    ];
+    for place in Share::of(0, places.len()).take(places) {
         match place {
             "disk" => assert_passes("test_tables.py", Share::ALL, |_| {}),
             "kafka" => beside_kafka(),
-            "minio" => beside_minio(),
+            "minio" => beside_minio("test_tables.py", None),
+            "minio-cluster" => on_a_cluster(|cluster| beside_minio("test_tables.py", Some(cluster))),
             "postgres" => beside_a_database(Kind::Postgres),
-            "hadoop" => beside_hdfs_and_a_metastore(),
+            "hadoop" => beside_hdfs_and_a_metastore(None),
+            "hadoop-cluster" => on_a_cluster(|cluster| beside_hdfs_and_a_metastore(Some(cluster))),
             "mariadb" => beside_a_database(Kind::MariaDb),
             _ => beside_glue_and_a_rest_catalog(),
         }
     }
 }
 
-fn beside_minio() {
+#[test]
+fn executors_of_a_cluster_are_held() {
+    on_a_cluster(|cluster| beside_minio("test_cluster.py", Some(cluster)));
+}
+
+fn on_a_cluster(test: impl FnOnce(&Cluster)) {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 2) else { return };
+    test(&cluster);
+}
+
+fn master_of(cluster: Option<&Cluster>) -> Option<(&'static str, &str)> {
+    cluster.map(|cluster| ("MASTER", cluster.url.as_str()))
+}
+
+fn beside_minio(test_file: &str, cluster: Option<&Cluster>) {
     let Some(minio) = Minio::start() else { return };
-    assert_passes("test_tables.py", Share::ALL, |command| {
+    assert_passes(test_file, Share::ALL, |command| {
         command.env("STORE_FLAGS", minio.flags().join(" ")).env("BUCKET_DIRECTORY", minio.bucket_directory());
+        command.envs(master_of(cluster));
     });
 }
 
@@ -63,11 +90,11 @@ fn beside_glue_and_a_rest_catalog() {
     });
 }
 
-fn beside_hdfs_and_a_metastore() {
+fn beside_hdfs_and_a_metastore(cluster: Option<&Cluster>) {
     let target = environment().with_file_name("");
     let Some(_) = tools::find("hadoop", target.join("hadoop/spark")) else { return };
     assert_passes("test_hadoop.py", Share::ALL, |command| {
-        command.env("CARGO_TARGET_DIR", target).env("PYTHONPATH", file("hadoop"));
+        command.env("CARGO_TARGET_DIR", target).env("PYTHONPATH", file("hadoop")).envs(master_of(cluster));
     });
 }
 

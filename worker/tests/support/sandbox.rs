@@ -309,7 +309,7 @@ impl Fixture {
         }
         std::fs::set_permissions(dir.path(), Permissions::from_mode(0o755)).unwrap();
         if let Some(owner) =
-            Some(NOBODY).filter(|_| level.as_nobody).filter(|_| rustix::process::geteuid().is_root())
+            level.as_nobody.then_some(NOBODY).filter(|_| rustix::process::geteuid().is_root())
         {
             give(dir.path(), owner);
         }
@@ -349,7 +349,9 @@ impl Fixture {
             mounts: level.namespaces != Namespaces::None,
             landlock: level.landlock,
             seccomp: true,
+            shadow_hosts: None,
             files: FileRules {
+                is_read_only: false,
                 lent: Vec::new(),
                 tables: Default::default(),
                 devices: BTreeSet::new(),

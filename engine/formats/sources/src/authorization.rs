@@ -3,11 +3,12 @@
 //! A process drives one application. Its user is no setting, so that no `SET`, view or second session can have another.
 
 use crate::catalog::Result;
+use crate::shadow::plain_location;
 use crate::warehouse::Guard;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_common::grants::ApplicationUser;
 pub use firesteel_common::grants::Privilege;
-use firesteel_shadow::{Event, Output, Shadow};
+use firesteel_shadow::{Output, Shadow};
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -69,16 +70,25 @@ pub fn authorize_paths<'a>(
 ) -> BoxFuture<'a, Result<()>> {
     let access = access.into();
     Box::pin(async move {
-        // Only the default dialect comes here in local mode. Spark's notes more about its outputs.
         if let Some(shadow) = Shadow::current() {
-            for location in paths.iter().map(|path| crate::shadow::plain_location(path)) {
+            for location in paths.iter().map(|path| plain_location(path)) {
                 match access {
-                    PathAccess::Needs(Privilege::Select) => shadow.note(&Event::Read { location })?,
+                    PathAccess::Needs(Privilege::Select) => shadow.note_input(location)?,
                     _ => shadow.note_output(Output::files(&location), "")?,
                 }
             }
         }
+        check_grants(runtime, paths, access).await
+    })
+}
 
+/// As [`authorize_paths`], for Spark's dialect, which tells a shadow run more about its outputs.
+pub fn check_grants<'a>(
+    runtime: &'a Arc<RuntimeEnv>,
+    paths: &'a [String],
+    access: PathAccess,
+) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
         match Caller::current().and_then(|caller| Guard::new(caller, runtime)) {
             Some(guard) => guard.check_paths(paths, access).await,
             None => Ok(()),

@@ -31,18 +31,23 @@ pub fn plain_location(location: &str) -> String {
     }
 }
 
+/// The error condition and its SQLSTATE.
+pub fn condition_of(error: &ShadowError) -> (&'static str, &'static str) {
+    match error {
+        ShadowError::Refused(_) => ("SHADOW_REFUSED", REFUSED_STATE),
+        _ => ("SHADOW_FAILED", "58030"),
+    }
+}
+
 impl From<ShadowError> for SourceError {
     fn from(error: ShadowError) -> Self {
-        Self::new("58030", error.to_string())
+        Self::new(condition_of(&error).1, error.to_string())
     }
 }
 
 impl From<ShadowError> for crate::catalog::CatalogError {
     fn from(error: ShadowError) -> Self {
-        Self::External {
-            condition: "SHADOW_FAILED".to_owned(),
-            sqlstate: "58030",
-            message: error.to_string(),
-        }
+        let (condition, sqlstate) = condition_of(&error);
+        Self::External { condition: condition.to_owned(), sqlstate, message: error.to_string() }
     }
 }

@@ -11,6 +11,7 @@ from pyspark.sql import SparkSession
 from firesteel import own_command
 from firesteel.compare import manifest, report, shadow
 from firesteel.compare.comparison import CompareOptions, compare_tables
+from firesteel.compare.exports import Exports
 from firesteel.compare.results import Comparison, ShadowResult, Tolerance
 
 READER_HINT = "--format and --option, as in --option sep=';' or --option multiLine=true, say how files are read"
@@ -35,13 +36,17 @@ def answer(request: dict[str, Any]) -> own_command.Report:
 
 def _answer_for_shadow(step: dict[str, Any], options: CompareOptions) -> own_command.Report:
     directory = Path(step["directory"])
-    exports = Path(step["exports"])
+    exports = Exports(Path(step["exports"]), step["exports_url"])
     jobs = manifest.parse((directory / "manifest.jsonl").read_text(encoding="utf-8").split("\n")[:-1])
     spark = shadow.session(jobs)
     if step["is_inside"]:
         shadow.export(spark, jobs, exports, options)
         return own_command.Report(False, "", "")
-    return _report(shadow.compare_outputs(spark, jobs, directory, exports, options))
+
+    try:
+        return _report(shadow.compare_outputs(spark, jobs, directory, exports, options))
+    finally:
+        exports.remove(spark)
 
 
 def _report(found: Comparison | ShadowResult) -> own_command.Report:

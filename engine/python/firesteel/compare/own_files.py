@@ -12,6 +12,7 @@ from pathlib import Path
 from pyspark.sql import SparkSession
 
 from firesteel.compare.comparison import FAILURES, CompareOptions, cause_of, compare_tables
+from firesteel.compare.exports import Exports
 from firesteel.compare.manifest import Manifest, is_within
 from firesteel.compare.results import NO_REAL_OUTPUT, OtherFile, OutputResult, ShadowResult
 
@@ -52,7 +53,7 @@ def _paths(manifest: Manifest, disk: Path) -> Iterator[str]:
 
 
 def _compare_table(
-    spark: SparkSession, manifest: Manifest, path: str, own: str, options: CompareOptions
+    spark: SparkSession, manifest: Manifest, path: str, own: str, exports: Exports, options: CompareOptions
 ) -> OutputResult:
     run = manifest.run_at(os.stat(own).st_ctime_ns / 1e6)
     result = OutputResult(path, run.job if run else "", "")
@@ -63,7 +64,8 @@ def _compare_table(
     try:
         if os.path.isfile(path) and filecmp.cmp(path, own, shallow=False):
             return dataclasses.replace(result, verdict="same")
-        found = compare_tables(spark, f"file:{path}", f"file:{own}", options, lenient=True)
+        real_url = exports.for_executors(spark, path)
+        found = compare_tables(spark, real_url, exports.for_executors(spark, own), options, lenient=True)
     except FAILURES as error:
         return dataclasses.replace(result, reason=cause_of(error))
 
@@ -74,7 +76,7 @@ def _compare_table(
     return dataclasses.replace(result, verdict=found.verdict, comparison=found)
 
 
-def compare(spark: SparkSession, manifest: Manifest, disk: Path, options: CompareOptions, found: ShadowResult) -> None:
+def compare(spark: SparkSession, manifest: Manifest, disk: Path, exports: Exports, options: CompareOptions, found: ShadowResult) -> None:
     paths = [path for path in dict.fromkeys(_paths(manifest, disk)) if not options.skips(path)]
     models = model_directories([*paths, *(output.location for output in manifest.outputs.values())])
     outermost = [model for model in sorted(models) if not any(is_within(model, other) for other in models - {model})]
@@ -85,7 +87,7 @@ def compare(spark: SparkSession, manifest: Manifest, disk: Path, options: Compar
         if os.path.isdir(own) or (
             is_data_file(path) and (os.path.exists(path) or not path.endswith((".json", ".txt")))
         ):
-            found.outputs.append(_compare_table(spark, manifest, path, own, options))
+            found.outputs.append(_compare_table(spark, manifest, path, own, exports, options))
         elif not os.path.isfile(path):
             found.other_files.append(OtherFile(path, "no real file"))
         else:

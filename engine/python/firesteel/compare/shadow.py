@@ -17,9 +17,10 @@ from pyspark.sql import functions as F
 
 from firesteel.compare import own_files
 from firesteel.compare.comparison import FAILURES, CompareOptions, cause_of, compare_opened
+from firesteel.compare.exports import Exports, as_url
 from firesteel.compare.manifest import Manifest, Output, Run, is_within
 from firesteel.compare.results import NO_REAL_OUTPUT, Comparison, JobResult, OutputResult, ShadowResult, TableSummary
-from firesteel.compare.tables import Location, Table, exists, find_floats, is_file, locate, open_table
+from firesteel.compare.tables import Location, Table, exists, file_system_of, find_floats, is_file, locate, open_table
 from firesteel.own_command import CommandError
 from firesteel.terminal import counted
 
@@ -60,7 +61,7 @@ def _open(spark: SparkSession, output: Output, options: CompareOptions) -> Table
         is_there = spark.catalog.tableExists(output.table)
         return open_table(spark, Location(output.table, "table"), {}) if is_there else None
 
-    path = f"file:{output.location}" if output.location.startswith("/") else output.location
+    path = as_url(output.location)
     if not exists(spark, path):
         return None
     if not output.format and not own_files.is_data_file(path) and is_file(spark, path):
@@ -74,36 +75,34 @@ def _open(spark: SparkSession, output: Output, options: CompareOptions) -> Table
     return table
 
 
-def export(spark: SparkSession, manifest: Manifest, exports: Path, options: CompareOptions) -> None:
+def export(spark: SparkSession, manifest: Manifest, exports: Exports, options: CompareOptions) -> None:
     for name, output in _exported_outputs(manifest, options):
         if not output.recording and output.run.exit_code == 0:
             try:
-                about = _export(_open(spark, output, options), exports / name)
+                about = _export(_open(spark, output, options), exports.rows(name))
             except FAILURES as error:
                 about = {"error": cause_of(error)}
-            (exports / f"{name}.json").write_text(json.dumps(about))
+            exports.description(name).write_text(json.dumps(about))
 
 
-def _export(table: Table | None, directory: Path) -> dict[str, Any]:
+def _export(table: Table | None, url: str) -> dict[str, Any]:
     if table is None:
         return {}
 
     columns = None if table.frame is None else table.frame.columns
     if table.frame is not None:
-        table.frame.toDF(*[f"c{index}" for index, _ in enumerate(table.frame.columns)]).write.parquet(
-            f"file:{directory}"
-        )
+        table.frame.toDF(*[f"c{index}" for index, _ in enumerate(table.frame.columns)]).write.parquet(url)
     return {"summary": dataclasses.asdict(table.summary), "columns": columns, "partitions": table.partition_columns}
 
 
-def _exported(spark: SparkSession, directory: Path) -> Table | None:
-    about = json.loads(directory.with_suffix(".json").read_text())
+def _exported(spark: SparkSession, exports: Exports, name: str) -> Table | None:
+    about = json.loads(exports.description(name).read_text())
     if "error" in about:
         raise CommandError(f"the shadow's table cannot be read: {about['error']}")
     if not about:
         return None
 
-    frame = spark.read.parquet(f"file:{directory}").toDF(*about["columns"]) if about["columns"] else None
+    frame = spark.read.parquet(exports.rows(name)).toDF(*about["columns"]) if about["columns"] else None
     return Table(TableSummary(**about["summary"]), frame, about["partitions"])
 
 
@@ -112,7 +111,7 @@ def _recorded(spark: SparkSession, output: Output) -> tuple[Table, Table]:
     if output.kind == "topic" and "subscribe" not in output.options:
         raise CommandError(f"each message names its own topic; they are in {output.recording}")
 
-    sent = spark.read.option("mergeSchema", "true").parquet(f"file:{output.recording}")
+    sent = spark.read.option("mergeSchema", "true").parquet(as_url(output.recording or ""))
     real = spark.read.options(**output.options).load(format=output.format)
     if output.kind == "topic":
         # The broker chooses the partition. Bytes are mostly text, and examples should show that.
@@ -136,7 +135,7 @@ def _in_real_types(real: DataFrame, sent: DataFrame) -> tuple[DataFrame, DataFra
 
 
 def _compare_output(
-    spark: SparkSession, manifest: Manifest, output: Output, export: Path, options: CompareOptions
+    spark: SparkSession, manifest: Manifest, output: Output, exports: Exports, name: str, options: CompareOptions
 ) -> OutputResult | None:
     """`None` for what neither side has, such as a temporary directory."""
     result = OutputResult(output.name, output.run.job, output.source_line)
@@ -149,7 +148,7 @@ def _compare_output(
         if output.recording:
             real, own = _recorded(spark, output)
         else:
-            found = [_open(spark, output, options), _exported(spark, export)]
+            found = [_open(spark, output, options), _exported(spark, exports, name)]
             if found[0] is None or found[1] is None:
                 return _one_sided(result, found[0] is not None, found[1] is not None)
             real, own = found[0], found[1]
@@ -199,8 +198,7 @@ def _has_changed(spark: SparkSession, location: str, since_ms: int) -> bool | No
             )
 
     try:
-        path = spark._jvm.org.apache.hadoop.fs.Path(f"file:{location}" if location.startswith("/") else location)
-        files = path.getFileSystem(spark._jsc.hadoopConfiguration())
+        files, path = file_system_of(spark, as_url(location))
         for number, time in enumerate(times(files.globStatus(path))):
             # Object stores tell whole seconds.
             if time >= (since_ms if location.startswith("/") else since_ms // 1000 * 1000):
@@ -213,12 +211,12 @@ def _has_changed(spark: SparkSession, location: str, since_ms: int) -> bool | No
 
 
 def compare_outputs(
-    spark: SparkSession, manifest: Manifest, directory: Path, exports: Path, options: CompareOptions
+    spark: SparkSession, manifest: Manifest, directory: Path, exports: Exports, options: CompareOptions
 ) -> ShadowResult:
     found = ShadowResult()
     for name, output in _exported_outputs(manifest, options):
-        found.outputs += filter(None, [_compare_output(spark, manifest, output, exports / name, options)])
-    own_files.compare(spark, manifest, directory / "disk", options, found)
+        found.outputs += filter(None, [_compare_output(spark, manifest, output, exports, name, options)])
+    own_files.compare(spark, manifest, directory / "disk", exports, options, found)
 
     for run in manifest.runs.values():
         own = [output for output in found.outputs if output.job == run.job]

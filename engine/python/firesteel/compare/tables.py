@@ -59,19 +59,24 @@ class Table:
     partition_columns: list[str] | None
 
 
-def exists(spark: SparkSession, name: str) -> bool:
+def file_system_of(spark: SparkSession, name: str) -> tuple[Any, Any]:
+    """Hadoop's `FileSystem` and `Path`."""
     path = spark._jvm.org.apache.hadoop.fs.Path(name)
-    return bool(path.getFileSystem(spark._jsc.hadoopConfiguration()).exists(path))
+    return path.getFileSystem(spark._jsc.hadoopConfiguration()), path
+
+
+def exists(spark: SparkSession, name: str) -> bool:
+    files, path = file_system_of(spark, name)
+    return bool(files.exists(path))
 
 
 def is_file(spark: SparkSession, name: str) -> bool:
-    path = spark._jvm.org.apache.hadoop.fs.Path(name)
-    return bool(path.getFileSystem(spark._jsc.hadoopConfiguration()).getFileStatus(path).isFile())
+    files, path = file_system_of(spark, name)
+    return bool(files.getFileStatus(path).isFile())
 
 
 def locate(spark: SparkSession, name: str, format_name: str | None) -> Location:
-    path = spark._jvm.org.apache.hadoop.fs.Path(name)
-    files = path.getFileSystem(spark._jsc.hadoopConfiguration())
+    files, path = file_system_of(spark, name)
     if not files.exists(path):
         return _catalog_table(spark, name)
 

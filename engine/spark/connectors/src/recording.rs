@@ -1,4 +1,4 @@
-//! In a shadow run, the rows for a database or a topic become Parquet files in the shadow's directory.
+//! In a shadow run, the rows for a database or a topic become Parquet files in the shadow's directory or store.
 
 use crate::files::write::{Destination, write_files};
 use firesteel_shadow::{Output, Shadow};
@@ -23,11 +23,14 @@ pub fn record(
     let earlier = recorded(shadow, &output.location);
     // After an overwrite, the recording is the whole table.
     let is_append = output.is_append && earlier.as_ref().is_none_or(|earlier| earlier.is_append);
-    let new_directory =
-        || shadow.directory.recordings().join(uuid::Uuid::new_v4().to_string()).display().to_string();
+    let new_directory = || format!("{}/{}", shadow.recordings(), uuid::Uuid::new_v4());
     let directory = earlier.and_then(|earlier| earlier.recording).unwrap_or_else(new_directory);
 
-    let path = cx.data_path(&format!("file:{directory}"))?;
+    let path = cx.data_path(&if directory.starts_with('/') {
+        format!("file:{directory}")
+    } else {
+        directory.clone()
+    })?;
     cx.note_output(|| Output { is_append, recording: Some(directory), ..output })?;
     let request = WriteRequest::saved(Node::OneRow.into(), mode, Vec::new(), Options::new());
     write_files(cx, input, "parquet", Destination::directory(&path), &request)

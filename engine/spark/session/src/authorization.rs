@@ -4,7 +4,7 @@ use crate::catalog::{Definition, Table};
 use crate::context::StatementContext;
 use crate::errors::of_engine;
 use datafusion::logical_expr::LogicalPlan;
-use firesteel_sources::authorization::{PathAccess, Privilege, authorize_paths, directories_of, is_enforced};
+use firesteel_sources::authorization::{PathAccess, Privilege, check_grants, directories_of, is_enforced};
 use firesteel_spark_tree::{Condition, TableDefinition};
 
 impl StatementContext<'_> {
@@ -17,7 +17,7 @@ impl StatementContext<'_> {
             return Ok(());
         }
         paths.iter().try_for_each(|path| self.check_store(path))?;
-        self.in_catalog(authorize_paths(&self.engine.context().runtime_env(), paths, access))
+        self.in_catalog(check_grants(&self.engine.context().runtime_env(), paths, access))
     }
 
     pub fn authorize_path(&self, path: &str, access: impl Into<PathAccess>) -> Result<(), Condition> {

@@ -32,6 +32,8 @@ pub struct FileRules {
     pub programs: Vec<PathBuf>,
     /// Directories of tables; `None`: anywhere.
     pub data_dirs: Option<Vec<PathBuf>>,
+    /// Nothing but `own` is writable, also no table: the payload is of a shadow run.
+    pub is_read_only: bool,
     /// Never readable, if it exists.
     pub hidden: Vec<PathBuf>,
     /// The payload gets a `/tmp` of its own, as programs expect. The engine gets none: a table that a statement wrote there would be gone
@@ -294,7 +296,7 @@ impl FileRules {
             around(&path, &unwritable, look, &mut grants.write);
         }
         let devices = DEVICES.iter().chain(PRIVATE_DEVICES.iter().filter(|_| mounted)).map(PathBuf::from);
-        let tmp = Some(PathBuf::from("/tmp")).filter(|_| mounted && self.private_tmp());
+        let tmp = (mounted && self.private_tmp()).then_some(PathBuf::from("/tmp"));
         let own = self.own.iter().chain(&self.devices).cloned();
         grants.write.extend(devices.chain(tmp).chain(own).filter_map(|path| (look.real)(&path)));
         grants.read.extend(self.readable.iter().chain(&self.lent).filter_map(|path| (look.real)(path)));
@@ -305,6 +307,7 @@ impl FileRules {
     /// Directories that stay writable in a mount namespace, without links; everything else becomes read-only.
     pub fn writable(&self, look: Look<'_>) -> Vec<PathBuf> {
         match &self.data_dirs {
+            _ if self.is_read_only => Vec::new(),
             Some(dirs) => dirs.iter().filter_map(|path| (look.real)(path)).collect(),
             None => {
                 let top = (look.list)(Path::new("/")).into_iter().map(|entry| entry.path);
@@ -406,6 +409,7 @@ mod tests {
 
     fn rules(data_dirs: Option<&[&str]>) -> FileRules {
         FileRules {
+            is_read_only: false,
             lent: Vec::new(),
             tables: Default::default(),
             devices: BTreeSet::new(),

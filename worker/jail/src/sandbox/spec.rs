@@ -5,6 +5,7 @@ use super::cgroup::Home;
 use super::facts::Means;
 use super::files::FileRules;
 use firesteel_common::PortRange;
+use firesteel_shadow::AllowedHost;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -32,6 +33,20 @@ pub struct Sandbox {
     pub files: FileRules,
     pub groups: Option<Groups>,
     pub limits: Limits,
+    /// For an executor of a shadow run: the only servers that its children reach.
+    pub shadow_hosts: Option<Vec<AllowedHost>>,
+}
+
+impl Sandbox {
+    /// Takes the disks from an executor, and the network from what it starts. `false` if this sandbox lacks the means.
+    #[must_use]
+    pub fn confine_to_shadow(&mut self, mut allowed_hosts: Vec<AllowedHost>) -> bool {
+        // The supervisor connects for the payload, and Landlock does not hold the supervisor.
+        allowed_hosts.retain(|host| !self.refused_ports.contains(&host.port));
+        self.shadow_hosts = Some(allowed_hosts);
+        self.files.is_read_only = true;
+        self.mounts && self.drop_privileges && self.seccomp
+    }
 }
 
 /// Whether the payload gets a pid namespace of its own, and who makes it.
@@ -121,6 +136,16 @@ mod tests {
         assert_eq!(limit(512), 896);
         assert_eq!(limit(10_240), 11_264);
         assert_eq!(MemoryLimit::for_memory_mib(u64::MAX).bytes(), u64::MAX);
+    }
+
+    #[test]
+    fn a_shadow_opens_no_port_that_the_worker_refuses() {
+        let host = |port| AllowedHost { name: "vault".into(), addresses: Vec::new(), port };
+        let mut sandbox = Sandbox { refused_ports: [80].into(), ..Sandbox::default() };
+
+        let has_means = sandbox.confine_to_shadow(vec![host(80), host(443)]);
+
+        assert_eq!((has_means, sandbox.shadow_hosts), (false, Some(vec![host(443)])));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //! network. `common/shadow/README.md` has the reasons.
 
 mod lookups;
-mod network;
+pub(crate) mod network;
 mod notifications;
 mod overlays;
 mod upper;
@@ -11,7 +11,7 @@ use crate::sandbox::spec::Namespaces;
 use crate::supervisor::in_words;
 use crate::supervisor::isolation::{namespaces, privileges, seccomp};
 use firesteel_shadow::{Event, Orders, ShadowDirectory};
-use network::{Gate, Isolated};
+use network::{Gate, GateRules, Isolated};
 use rustix::process::{Pid, PidfdFlags, Signal, WaitOptions};
 use rustix::thread::CapabilitySet;
 use std::convert::Infallible;
@@ -82,7 +82,8 @@ fn supervise(shadow: &ShadowDirectory, orders: &Orders, command: &[OsString]) ->
         rustix::process::pidfd_open(engine, PidfdFlags::empty()).map_err(failed("watch the engine"))?;
     // Nothing comes from a child that has failed, and that has said why.
     if let Some(isolated) = Isolated::receive(&ours).map_err(failed("take over the network"))? {
-        Gate::new(shadow, orders, engine, isolated).serve(&ended).map_err(failed("guard the network"))?;
+        let rules = GateRules::new(shadow, orders.allowed_hosts.clone(), None)?;
+        Gate::new(rules, engine, isolated).serve(&ended).map_err(failed("guard the network"))?;
     }
 
     let status = wait(engine)?;
@@ -143,12 +144,12 @@ fn become_engine(
 ) -> Result<Infallible, String> {
     let working_directory = std::env::current_dir().map_err(failed("find the working directory"))?;
     // SAFETY: the process has one thread, and the flags change neither memory nor descriptors.
-    if unsafe { libc::unshare(libc::CLONE_NEWNS | libc::CLONE_NEWNET | libc::CLONE_NEWIPC) } != 0 {
+    if unsafe { libc::unshare(libc::CLONE_NEWNS | libc::CLONE_NEWIPC) } != 0 {
         return Err(failed("make namespaces")(io::Error::last_os_error()));
     }
 
     upper::prepare(shadow, orders, &working_directory).map_err(failed("prepare the shadow's disk"))?;
-    let name_servers = network::make_loopback().map_err(failed("make a loopback network"))?;
+    let name_servers = network::leave().map_err(failed("make a network namespace"))?;
     overlays::enter(shadow)?;
     // The old one is outside of the overlays.
     std::env::set_current_dir(&working_directory).map_err(failed("enter the working directory"))?;
@@ -164,8 +165,7 @@ fn become_engine(
     rustix::thread::set_capabilities(None, sets).map_err(failed("drop capabilities"))?;
     rustix::thread::set_no_new_privs(true).map_err(failed("forbid new privileges"))?;
 
-    let listener = notifications::Listener::install().map_err(failed("watch system calls"))?;
-    Isolated { listener, name_servers }.send(&supervisor).map_err(failed("reach the supervisor"))?;
+    Isolated::hand_over(name_servers, &supervisor).map_err(failed("hand its sockets to the supervisor"))?;
     close_on_exec_all_but(orders.launch_fd).map_err(failed("close descriptors"))?;
     seccomp::restrict(&seccomp::programs()?)?;
 

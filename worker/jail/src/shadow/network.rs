@@ -3,8 +3,8 @@
 
 use super::lookups::Resolver;
 use super::notifications::{Call, Listener};
-use firesteel_shadow::{Event, Orders, ShadowDirectory};
-use rustix::event::{PollFd, PollFlags};
+use firesteel_shadow::{AllowedHost, Event, ShadowDirectory};
+use rustix::event::{PollFd, PollFlags, Timespec};
 use rustix::io::Errno;
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage,
@@ -17,7 +17,7 @@ use std::fs::{self, File};
 use std::io::{self, IoSlice, IoSliceMut};
 use std::mem::MaybeUninit;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
-use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, FileTypeExt};
 use std::os::unix::net::UnixStream;
@@ -39,8 +39,13 @@ fn resolver() -> Resolver {
     Resolver::parse(&fs::read_to_string("/etc/resolv.conf").unwrap_or_default())
 }
 
-/// In the new namespace. Loopback also gets the addresses of the machine's name servers; returns the sockets at them.
-pub fn make_loopback() -> io::Result<Vec<UdpSocket>> {
+/// Puts this process into a new namespace. Loopback there also gets the addresses of the machine's name servers; returns the sockets at them.
+pub fn leave() -> io::Result<Vec<UdpSocket>> {
+    // SAFETY: the flag changes neither memory nor descriptors.
+    if unsafe { libc::unshare(libc::CLONE_NEWNET) } != 0 {
+        return Err(io::Error::last_os_error());
+    }
+
     // SAFETY: all zeros are a valid request.
     let mut request: libc::ifreq = unsafe { std::mem::zeroed() };
     request.ifr_ifru.ifru_flags = (libc::IFF_UP | libc::IFF_LOOPBACK | libc::IFF_RUNNING) as libc::c_short;
@@ -91,12 +96,17 @@ fn new_socket(family: i32, kind: i32, protocol: i32) -> io::Result<OwnedFd> {
 
 /// What the child makes inside, and hands to the supervisor.
 pub struct Isolated {
-    pub listener: Listener,
-    pub name_servers: Vec<UdpSocket>,
+    listener: Listener,
+    name_servers: Vec<UdpSocket>,
 }
 
 impl Isolated {
-    pub fn send(self, supervisor: &UnixStream) -> io::Result<()> {
+    /// From now on the supervisor answers the calls of this process and its children. Needs `no_new_privs`.
+    pub fn hand_over(name_servers: Vec<UdpSocket>, supervisor: &UnixStream) -> io::Result<()> {
+        Self { listener: Listener::install()?, name_servers }.send(supervisor)
+    }
+
+    fn send(self, supervisor: &UnixStream) -> io::Result<()> {
         let descriptors = Vec::from_iter(
             [self.listener.0.as_fd()].into_iter().chain(self.name_servers.iter().map(AsFd::as_fd)),
         );
@@ -144,42 +154,89 @@ impl Peer {
     }
 }
 
+pub struct GateRules {
+    /// Opened before any user code runs, which could put a link in its place.
+    manifest: File,
+    /// Unix sockets below it are the run's own.
+    own_directory: PathBuf,
+    allowed_hosts: Vec<AllowedHost>,
+    /// The payload's user, if that is not the supervisor's.
+    run_as: Option<u32>,
+}
+
+impl GateRules {
+    pub fn new(
+        shadow: &ShadowDirectory,
+        allowed_hosts: Vec<AllowedHost>,
+        run_as: Option<u32>,
+    ) -> Result<Self, String> {
+        let manifest = shadow.open_manifest().map_err(|error| error.to_string())?;
+        Ok(Self { manifest, own_directory: shadow.root().to_owned(), allowed_hosts, run_as })
+    }
+
+    /// A firewall may tell sockets by their owner, so they must not be root's where the payload is not.
+    fn as_payload<T>(&self, make_socket: impl FnOnce() -> T) -> T {
+        let Some(id) = self.run_as else { return make_socket() };
+        // SAFETY: the calls take plain numbers, and return the ids that they replace.
+        unsafe {
+            let (group, user) = (libc::setfsgid(id), libc::setfsuid(id));
+            let socket = make_socket();
+            libc::setfsuid(user as u32);
+            libc::setfsgid(group as u32);
+            socket
+        }
+    }
+}
+
 /// Answers the calls of a run.
-pub struct Gate<'a> {
-    shadow: &'a ShadowDirectory,
-    orders: &'a Orders,
+pub struct Gate {
+    rules: GateRules,
     engine: Pid,
     isolated: Isolated,
     resolver: Resolver,
     refusals: BTreeSet<String>,
 }
 
-impl<'a> Gate<'a> {
-    pub fn new(shadow: &'a ShadowDirectory, orders: &'a Orders, engine: Pid, isolated: Isolated) -> Self {
-        Self { shadow, orders, engine, isolated, resolver: resolver(), refusals: BTreeSet::new() }
+impl Gate {
+    pub fn new(rules: GateRules, engine: Pid, isolated: Isolated) -> Self {
+        Self { rules, engine, isolated, resolver: resolver(), refusals: BTreeSet::new() }
+    }
+
+    /// One of them is readable when somebody waits for an answer.
+    pub fn descriptors(&self) -> impl Iterator<Item = BorrowedFd<'_>> {
+        let Isolated { listener, name_servers } = &self.isolated;
+        [listener.0.as_fd()].into_iter().chain(name_servers.iter().map(AsFd::as_fd))
     }
 
     /// Until the process of this pidfd has ended.
     pub fn serve(mut self, engine: &OwnedFd) -> io::Result<()> {
         loop {
-            let sources = [engine.as_fd(), self.isolated.listener.0.as_fd()];
-            let sources = sources.into_iter().chain(self.isolated.name_servers.iter().map(AsFd::as_fd));
-            let mut polled =
-                Vec::from_iter(sources.map(|source| PollFd::from_borrowed_fd(source, PollFlags::IN)));
-            rustix::io::retry_on_intr(|| rustix::event::poll(&mut polled, None))?;
-
-            match polled.iter().position(|source| source.revents().contains(PollFlags::IN)) {
+            let sources = [engine.as_fd()].into_iter().chain(self.descriptors());
+            match first_readable(sources, None)? {
                 // Without an event, the listener has lost its last process.
                 Some(0) | None => return Ok(()),
-                Some(1) => self.answer_call()?,
-                Some(server) => self.answer_lookup(server - 2)?,
+                Some(source) => self.answer(source - 1)?,
             }
+        }
+    }
+
+    /// Answers one call or lookup, if one waits.
+    pub fn answer_waiting(&mut self) -> io::Result<()> {
+        let source = first_readable(self.descriptors(), Some(&Timespec::default()))?;
+        source.map_or(Ok(()), |source| self.answer(source))
+    }
+
+    /// `source` is an index of [`Self::descriptors`].
+    fn answer(&mut self, source: usize) -> io::Result<()> {
+        match source.checked_sub(1) {
+            None => self.answer_call(),
+            Some(server) => self.answer_lookup(server),
         }
     }
 
     fn refuse(&mut self, what: String) -> io::Result<()> {
         if self.refusals.len() < REFUSALS_MAX && self.refusals.insert(what.clone()) {
-            self.shadow.note(&Event::Refused { what }).map_err(io::Error::other)?;
+            Event::Refused { what }.append_to(&self.rules.manifest)?;
         }
         Ok(())
     }
@@ -188,18 +245,20 @@ impl<'a> Gate<'a> {
         let socket = &self.isolated.name_servers[server];
         let mut query = [0; 512];
         let Ok((length, client)) = socket.recv_from(&mut query) else { return Ok(()) };
-        let Some(lookup) = self.resolver.look_up(&query[..length], &self.orders.allowed_hosts) else {
+        let Some(lookup) = self.resolver.look_up(&query[..length], &self.rules.allowed_hosts) else {
             return Ok(());
         };
-        let _ = socket.send_to(&lookup.answer, client);
 
         // Loggers and the JVM look up the machine's own name, and go on without it.
         let name = self.resolver.without_domain(&lookup.name);
         let own = rustix::system::uname().nodename().to_string_lossy().to_lowercase();
-        match lookup.is_refused && ![name, &lookup.name].contains(&own.as_str()) {
-            true => self.refuse(format!("a connection of the job's own code to {name}")),
-            false => Ok(()),
+        // It is noted first, because the task may end as soon as it has the answer.
+        if lookup.is_refused && ![name, &lookup.name].contains(&own.as_str()) {
+            self.refuse(format!("a connection of the job's own code to {name}"))?;
         }
+
+        let _ = self.isolated.name_servers[server].send_to(&lookup.answer, client);
+        Ok(())
     }
 
     fn answer_call(&mut self) -> io::Result<()> {
@@ -238,7 +297,7 @@ impl<'a> Gate<'a> {
         match family {
             libc::AF_INET | libc::AF_INET6 if is_engine && is_plain => listener.return_socket(
                 call,
-                new_socket(family, kind, protocol)?,
+                self.rules.as_payload(|| new_socket(family, kind, protocol))?,
                 kind & libc::SOCK_CLOEXEC != 0,
             ),
             libc::AF_INET | libc::AF_INET6 | libc::AF_UNIX | libc::AF_NETLINK => listener.let_pass(call),
@@ -268,14 +327,14 @@ impl<'a> Gate<'a> {
                 let real = fs::read_link(process.join("cwd")).ok()?.join(path).canonicalize().ok()?;
                 let is_of_system = SYSTEM_SOCKETS.iter().any(|part| real.to_string_lossy().contains(part));
                 let is_socket = fs::metadata(&real).ok()?.file_type().is_socket();
-                (is_socket && !is_of_system && !real.starts_with(self.shadow.root()))
+                (is_socket && !is_of_system && !real.starts_with(&self.rules.own_directory))
                     .then_some(Peer::Unix(real))
             }
         }
     }
 
     fn is_allowed(&self, address: SocketAddr) -> bool {
-        self.orders
+        self.rules
             .allowed_hosts
             .iter()
             .any(|host| host.port == address.port() && host.addresses.contains(&address.ip()))
@@ -287,10 +346,19 @@ impl<'a> Gate<'a> {
         let flags =
             about.lines().find_map(|line| i32::from_str_radix(line.strip_prefix("flags:")?.trim(), 8).ok());
 
-        let stream = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT)?;
+        let stream = self.rules.as_payload(|| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT))?;
         stream.set_nonblocking(flags.is_some_and(|flags| flags & libc::O_NONBLOCK != 0))?;
         self.isolated.listener.replace_socket(call, stream)
     }
+}
+
+fn first_readable<'a>(
+    sources: impl Iterator<Item = BorrowedFd<'a>>,
+    timeout: Option<&Timespec>,
+) -> io::Result<Option<usize>> {
+    let mut polled = Vec::from_iter(sources.map(|source| PollFd::from_borrowed_fd(source, PollFlags::IN)));
+    rustix::io::retry_on_intr(|| rustix::event::poll(&mut polled, timeout))?;
+    Ok(polled.iter().position(|source| source.revents().contains(PollFlags::IN)))
 }
 
 /// Whether something listens at this port in the network namespace of a process.

@@ -10,6 +10,7 @@ use crate::sandbox::axis::Shortfall;
 use crate::sandbox::cgroup::{Controller, Entry};
 use crate::sandbox::facts::{Facts, Lost, Outcome};
 use crate::sandbox::spec::{Namespaces, Sandbox};
+use crate::shadow::network::{self, Isolated};
 use rustix::event::{PollFd, PollFlags, Timespec};
 use rustix::fs::{Mode, OFlags};
 use rustix::io::FdFlags;
@@ -18,7 +19,9 @@ use serde::{Deserialize, Serialize};
 use std::ffi::CString;
 use std::fs::File;
 use std::io::{self, PipeReader, PipeWriter, Read, Write};
+use std::net::UdpSocket;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -48,6 +51,8 @@ pub struct Inherited {
     pub stderr: Stdio,
     /// The worker's.
     pub umask: Mode,
+    /// In a shadow run, the way to the supervisor's gate.
+    pub gate: Option<UnixStream>,
 }
 
 /// Why nothing was started.
@@ -90,6 +95,8 @@ struct Plan {
     launch: OwnedFd,
     ready: Option<OwnedFd>,
     umask: Mode,
+    gate: Option<UnixStream>,
+    name_servers: Vec<UdpSocket>,
     /// The supervisor's end, a copy of which the fork leaves here.
     words_read: i32,
     words: PipeWriter,
@@ -107,10 +114,12 @@ const STEPS: &[Step] = &[
     ("handing over descriptors", hand_over_descriptors),
     ("setting limits", set_limits),
     ("arranging its file system", arrange_mounts),
+    ("leaving the network for a shadow run", leave_network),
     ("giving up privileges", give_up_privileges),
     ("choosing who may read what it writes", set_umask),
     ("tying it to its supervisor", die_with_supervisor),
     ("giving up new privileges", give_up_new_privileges),
+    ("handing its sockets to the supervisor", hand_over_sockets),
     ("restricting its files", restrict_files),
     ("restricting its system calls", restrict_calls),
 ];
@@ -147,6 +156,8 @@ pub fn spawn(
         launch: inherited.launch,
         ready: inherited.ready,
         umask: inherited.umask,
+        gate: inherited.gate,
+        name_servers: Vec::new(),
         words_read: words_read.as_raw_fd(),
         words,
         filters: filters.ok(),
@@ -374,6 +385,22 @@ fn arrange_mounts(plan: &mut Plan) -> rustix::io::Result<()> {
         plan.facts.mounts = Outcome::of(arranged);
     }
     Ok(())
+}
+
+fn leave_network(plan: &mut Plan) -> rustix::io::Result<()> {
+    if plan.gate.is_some() {
+        plan.name_servers = network::leave().map_err(error_number)?;
+    }
+    Ok(())
+}
+
+fn hand_over_sockets(plan: &mut Plan) -> rustix::io::Result<()> {
+    let Some(gate) = &plan.gate else { return Ok(()) };
+    Isolated::hand_over(std::mem::take(&mut plan.name_servers), gate).map_err(error_number)
+}
+
+fn error_number(error: io::Error) -> rustix::io::Errno {
+    rustix::io::Errno::from_io_error(&error).unwrap_or(rustix::io::Errno::IO)
 }
 
 fn give_up_privileges(plan: &mut Plan) -> rustix::io::Result<()> {

@@ -21,8 +21,10 @@ use crate::sandbox::cgroup::{Controller, Group};
 use crate::sandbox::facts::{Facts, Outcome};
 use crate::sandbox::spec::Namespaces;
 use crate::scratch::ScratchDir;
+use crate::shadow::network::{Gate, GateRules, Isolated};
 use child::{Inherited, Lacks, LaunchError, Slots};
 use control::Control;
+use firesteel_shadow::ShadowDirectory;
 use isolation::namespaces;
 use output::LogPipe;
 use reap::ChildEvents;
@@ -36,6 +38,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, PipeReader, Read, Seek, Write};
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::{ExitCode, Stdio};
 use std::time::{Duration, Instant};
@@ -180,6 +183,7 @@ fn launch(
     if control.worker_is_gone() {
         return Ok(None);
     }
+    let (future_gate, gate) = prepare_gate(spec)?.unzip();
     if let Some(id) = spec.sandbox.run_as {
         give_away(spec, id)?;
     }
@@ -188,10 +192,14 @@ fn launch(
     rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable)
         .map_err(|error| format!("cannot close itself to debuggers: {error}"))?;
     let entries = group.map(|(group, _)| group.entries()).unwrap_or_default();
-    let inherited = Inherited { program, launch, ready: ready_write, stdout, stderr, umask };
+    let inherited = Inherited { program, launch, ready: ready_write, stdout, stderr, umask, gate };
     let group = group.map(|(group, _)| group);
     let mut watch = Watch::new(&spec.sandbox.limits, &spec.scratch_dir, result, init, group);
-    let (child, facts) = match child::spawn(spec, slots, inherited, entries, facts) {
+    let started = child::spawn(spec, slots, inherited, entries, facts).and_then(|(child, facts)| {
+        let gate = future_gate.map(|gate| gate.open(Pid::from_child(&child))).transpose()?;
+        Ok((child, facts, gate))
+    });
+    let (child, facts, gate) = match started {
         Ok(started) => started,
         Err(error) => {
             // The init of its namespace, and what a child that failed may have left.
@@ -211,7 +219,33 @@ fn launch(
         kill_at: None,
         watch,
         logs,
+        gate,
     }))
+}
+
+/// The gate of a shadow run's executor, until the child has handed its sockets over.
+struct FutureGate {
+    rules: GateRules,
+    child: UnixStream,
+}
+
+impl FutureGate {
+    fn open(self, engine: Pid) -> Result<Gate, String> {
+        let isolated = Isolated::receive(&self.child)
+            .and_then(|isolated| isolated.ok_or_else(|| io::ErrorKind::UnexpectedEof.into()))
+            .map_err(|error| format!("cannot take over its network: {}", in_words(&error)))?;
+        Ok(Gate::new(self.rules, engine, isolated))
+    }
+}
+
+/// With the child's end of the line.
+fn prepare_gate(spec: &Spec) -> Result<Option<(FutureGate, UnixStream)>, String> {
+    let Some(allowed_hosts) = spec.sandbox.shadow_hosts.clone() else { return Ok(None) };
+    let shadow = ShadowDirectory::of_executor(&spec.scratch_dir);
+    let rules = GateRules::new(&shadow, allowed_hosts, spec.sandbox.run_as)?;
+    let (child, supervisor) =
+        UnixStream::pair().map_err(|error| format!("cannot make a socket: {}", in_words(&error)))?;
+    Ok(Some((FutureGate { rules, child }, supervisor)))
 }
 
 /// Limits the groups. What does not work is no error here: whether it may be missing is decided when everything is known.
@@ -331,6 +365,7 @@ struct Payload {
     kill_at: Option<Instant>,
     watch: Watch,
     logs: Vec<LogPipe>,
+    gate: Option<Gate>,
 }
 
 impl Payload {
@@ -415,13 +450,20 @@ impl Payload {
             fds.extend(control.descriptors(&stdin).map(|fd| PollFd::from_borrowed_fd(fd, PollFlags::IN)));
             let others = fds.len();
             let pipes = self.logs.iter().filter_map(LogPipe::as_fd);
-            fds.extend(pipes.map(|fd| PollFd::from_borrowed_fd(fd, PollFlags::IN)));
+            let calls = self.gate.iter().flat_map(Gate::descriptors);
+            fds.extend(pipes.chain(calls).map(|fd| PollFd::from_borrowed_fd(fd, PollFlags::IN)));
             if rustix::event::poll(&mut fds, timeout.as_ref()).is_err() {
                 return;
             }
             let happened = fds[..others].iter().any(|fd| !fd.revents().is_empty());
             let announced = self.ready.is_some() && !fds[1].revents().is_empty();
             self.logs.iter_mut().for_each(LogPipe::pump);
+            if let Some(Err(error)) = self.gate.as_mut().map(Gate::answer_waiting) {
+                // A refusal would go unreported otherwise.
+                complain(&format!("cannot guard the network of a shadow run: {}", in_words(&error)));
+                self.kill_at = Some(Instant::now());
+                return;
+            }
             if announced {
                 self.read_ready(control);
             }

@@ -77,6 +77,13 @@ impl Outbox {
         let answer = ParcelsClient::new(channel).take_printed(v1::TakePrintedRequest {}).await;
         answer.map(|answer| answer.into_inner().text).unwrap_or_default()
     }
+
+    /// What a shadow run has refused in an executor, if that still answers.
+    pub async fn refusals(channels: &ApplicationChannels, address: &str) -> Vec<String> {
+        let Ok(channel) = channels.channel(address).await else { return Vec::new() };
+        let answer = ParcelsClient::new(channel).list_refusals(v1::ListRefusalsRequest {}).await;
+        answer.map(|answer| answer.into_inner().refusals).unwrap_or_default()
+    }
 }
 
 struct Pieces<'a> {

@@ -122,4 +122,13 @@ impl Parcels for Shelf {
     ) -> Result<Response<v1::TakePrintedResponse>, Status> {
         Ok(Response::new(v1::TakePrintedResponse { text: self.take().unwrap_or_default() }))
     }
+
+    async fn list_refusals(
+        &self,
+        _request: Request<v1::ListRefusalsRequest>,
+    ) -> Result<Response<v1::ListRefusalsResponse>, Status> {
+        let refusals = firesteel_shadow::Shadow::current().map(|shadow| shadow.refusals()).transpose();
+        let refusals = refusals.map_err(|error| Status::internal(error.to_string()))?;
+        Ok(Response::new(v1::ListRefusalsResponse { refusals: refusals.unwrap_or_default() }))
+    }
 }

@@ -7,6 +7,7 @@ use super::open::{Opened, Opening, client_options};
 use super::options::{Patience, check_endpoints};
 use super::patience::{Connector, OnSuccess};
 use super::remote::Remote;
+use super::shadow::{OwnStore, divert};
 use super::vended_keys::{self, VendedKeys};
 use super::whole::WholeFiles;
 use crate::panics::lock;
@@ -119,13 +120,23 @@ impl StoreFactory {
         root: &Url,
         grant: Option<Arc<Grant>>,
     ) -> Result<Arc<dyn ObjectStore>> {
+        let store = self.make_real(root, grant)?;
+        let Some(shadow) = firesteel_shadow::Shadow::current() else { return Ok(store) };
+
+        let open_own = |url: &str| -> Result<OwnStore> {
+            let url = Url::parse(url).map_err(|error| DataFusionError::External(Box::new(error)))?;
+            let root =
+                Url::parse(super::key(&url)).map_err(|error| DataFusionError::External(Box::new(error)))?;
+            Ok(OwnStore { store: self.make_real(&root, None)?, url })
+        };
+        let own = shadow.store.as_deref().map(open_own).transpose()?;
+        Ok(divert(shadow, root, store, own)?)
+    }
+
+    fn make_real(self: &Arc<Self>, root: &Url, grant: Option<Arc<Grant>>) -> Result<Arc<dyn ObjectStore>> {
         let (opened, _) = self.open(root, grant)?;
         let whole = (Kind::of(root) == Some(Kind::Http)).then(|| WholeFiles::new(self.scratch.clone()));
-        let store = Arc::new(Remote::new(opened, whole, root.to_string()));
-        match firesteel_shadow::Shadow::current() {
-            Some(shadow) => Ok(Arc::new(super::shadow::divert(shadow, root, store)?)),
-            None => Ok(store),
-        }
+        Ok(Arc::new(Remote::new(opened, whole, root.to_string())))
     }
 
     /// All stores with the same chain share its keys.

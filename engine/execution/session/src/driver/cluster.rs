@@ -42,6 +42,7 @@ use firesteel_runtime::settings::{Mode, Settings};
 use firesteel_runtime::shuffle::OutputReader;
 use firesteel_runtime::tasks::Fingerprint;
 use firesteel_runtime::transport::{ANSWER_TIMEOUT, ApplicationChannels};
+use firesteel_shadow::{Event, Role, Shadow};
 use firesteel_sources::{Registry, file_counts};
 use std::collections::BTreeSet;
 use std::sync::{Arc, MutexGuard};
@@ -170,6 +171,24 @@ impl ClusterBackend {
             answer.await.unwrap_or_default()
         });
         futures::future::join_all(asked).await.concat()
+    }
+
+    /// After each query of a shadow run, while its executors are still there: a function may have caught what was refused.
+    async fn note_refusals(&self) -> DfResult<()> {
+        let Some(shadow) = Shadow::current().filter(|shadow| shadow.role == Role::Driver) else {
+            return Ok(());
+        };
+        let executors = self.reach.running();
+        let asked = executors.iter().map(|executor| async {
+            let answer =
+                tokio::time::timeout(ANSWER_TIMEOUT, Outbox::refusals(&self.channels, &executor.address));
+            answer.await.unwrap_or_default()
+        });
+
+        for what in futures::future::join_all(asked).await.concat() {
+            shadow.note(&Event::Refused { what }).map_err(firesteel_sources::SourceError::from)?;
+        }
+        Ok(())
     }
 
     /// What queries have added to accumulators that have ended since the last call.
@@ -346,7 +365,10 @@ impl Backend for ClusterBackend {
                     restarts += 1;
                     self.board.forget_files(job);
                 }
-                outcome => return self.with_killings(&killed, outcome).await,
+                outcome => {
+                    self.note_refusals().await?;
+                    return self.with_killings(&killed, outcome).await;
+                }
             }
         }
     }
@@ -418,6 +440,7 @@ impl Backend for ClusterBackend {
         let choice = Choice::for_kept_rows();
         self.board.mode_chosen(job, choice.to_string());
         let run = query.run_staged(&choice, Some(planned), Purpose::Keep).await;
+        self.note_refusals().await?;
         let outputs = self.with_killings(&killed, run).await?;
         let fingerprint =
             outputs.iter().map(|output| output.fingerprint).fold(Fingerprint::default(), Fingerprint::and);

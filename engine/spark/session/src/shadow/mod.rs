@@ -7,7 +7,7 @@ use crate::extensions::lock;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_shadow::{Event, Output, OutputKind, Shadow, ShadowError, Variation};
-use firesteel_sources::shadow::{REFUSED_STATE, plain_location};
+use firesteel_sources::shadow::{condition_of, plain_location};
 use firesteel_spark_tree::{Condition, Options, SaveMode};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -38,11 +38,12 @@ struct Writing {
 
 /// A write that the manifest does not know would not be compared, so it fails.
 fn unnoted(error: ShadowError) -> Condition {
-    Condition::new("SHADOW_FAILED", "58030", error.to_string())
+    let (name, sqlstate) = condition_of(&error);
+    Condition::new(name, sqlstate, error.to_string())
 }
 
 pub fn refusal(shadow: &Shadow, what: &str, way_out: &str) -> Condition {
-    Condition::new("SHADOW_REFUSED", REFUSED_STATE, shadow.refuse(what, way_out))
+    unnoted(ShadowError::Refused(shadow.refuse(what, way_out)))
 }
 
 /// Those whose names and values hold no secret.
@@ -63,7 +64,7 @@ impl StatementContext<'_> {
     pub(crate) fn note_inputs(&self, paths: &[String]) -> Result<(), Condition> {
         let Some(shadow) = Shadow::current() else { return Ok(()) };
         let mut locations = paths.iter().map(|path| plain_location(path)).filter(|path| path.contains('/'));
-        locations.try_for_each(|location| shadow.note(&Event::Read { location })).map_err(unnoted)
+        locations.try_for_each(|location| shadow.note_input(location)).map_err(unnoted)
     }
 
     /// Before the connector notes the output.
@@ -96,9 +97,8 @@ impl StatementContext<'_> {
         let current = self.extensions.get::<Writing>();
         let mut current = lock(&current.location);
         let is_part = |noted: &str| noted != output.location && is_within(&output.location, noted);
-        let is_own = [shadow.directory.recordings(), shadow.directory.scratch()]
-            .iter()
-            .any(|own| is_part(&own.to_string_lossy()));
+        let scratch = shadow.directory.scratch().display().to_string();
+        let is_own = [shadow.recordings(), scratch].iter().chain(&shadow.store).any(|own| is_part(own));
         if is_own || current.as_deref().is_some_and(is_part) {
             return Ok(());
         }

@@ -1,4 +1,4 @@
-//! What the runs of a shadow have changed in one store: a journal, and a file for each object.
+//! What the runs of a shadow have changed in one store: a journal in the shadow's directory.
 
 use object_store::path::Path;
 use object_store::{Error, ObjectMeta, Result};
@@ -61,12 +61,22 @@ impl Snapshot {
     }
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Change {
     Put(String, Object),
     Delete(String),
     Freeze(String, Snapshot),
+}
+
+impl Change {
+    /// What its key is afterwards: `None` if it is deleted.
+    pub fn into_object(self) -> Option<Object> {
+        match self {
+            Self::Put(_, object) => Some(object),
+            Self::Delete(_) | Self::Freeze(..) => None,
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -106,15 +116,11 @@ impl Changes {
         Ok(changes)
     }
 
-    /// Returns the object that is no longer needed.
-    fn apply(&mut self, change: Change) -> Option<Object> {
+    fn apply(&mut self, change: Change) {
         match change {
-            Change::Put(key, object) => self.objects.insert(key, Some(object)).flatten(),
-            Change::Delete(key) => self.objects.insert(key, None).flatten(),
-            Change::Freeze(prefix, snapshot) => {
-                self.frozen.entry(prefix).or_insert(snapshot);
-                None
-            }
+            Change::Put(key, object) => drop(self.objects.insert(key, Some(object))),
+            Change::Delete(key) => drop(self.objects.insert(key, None)),
+            Change::Freeze(prefix, snapshot) => drop(self.frozen.entry(prefix).or_insert(snapshot)),
         }
     }
 
@@ -123,10 +129,7 @@ impl Changes {
         fs::create_dir_all(&self.directory).map_err(failed)?;
         let journal = File::options().create(true).append(true).open(self.directory.join(JOURNAL));
         journal.and_then(|mut journal| journal.write_all(line.as_bytes())).map_err(failed)?;
-
-        if let Some(replaced) = self.apply(change) {
-            let _ = fs::remove_file(self.directory.join(replaced.file));
-        }
+        self.apply(change);
         Ok(())
     }
 
