@@ -19,8 +19,7 @@ impl Axe {
     /// Without it where it is required.
     pub fn find() -> Option<Self> {
         tools::declare_use("axe");
-        let usual =
-            || std::env::current_exe().unwrap_or_default().with_file_name("../../axe-core/axe.min.js");
+        let usual = || crate::programs::target_dir().join("axe-core/axe.min.js");
         let path = std::env::var_os(AXE).map_or_else(usual, PathBuf::from);
         let source = std::fs::read_to_string(&path).ok();
         if source.is_none() {

@@ -8,7 +8,10 @@ static ELSEWHERE: OnceLock<PathBuf> = OnceLock::new();
 /// Where `cargo build --workspace` has put this program, or the programs that belong to this test.
 fn built() -> PathBuf {
     let me = std::env::current_exe().expect("own path");
-    me.ancestors().skip(1).find(|dir| !dir.ends_with("deps")).expect("a directory").to_owned()
+    let directory = me.parent().expect("a directory");
+    // Tests lie in PROFILE/build/PACKAGE/HASH/out.
+    let levels = if directory.ends_with("out") { 4 } else { 0 };
+    directory.ancestors().nth(levels).expect("a profile's directory").to_owned()
 }
 
 /// With the profiles' directories, test data, and what `scripts/get-*.sh` install.

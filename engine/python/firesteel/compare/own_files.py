@@ -76,7 +76,9 @@ def _compare_table(
     return dataclasses.replace(result, verdict=found.verdict, comparison=found)
 
 
-def compare(spark: SparkSession, manifest: Manifest, disk: Path, exports: Exports, options: CompareOptions, found: ShadowResult) -> None:
+def compare(
+    spark: SparkSession, manifest: Manifest, disk: Path, exports: Exports, options: CompareOptions, found: ShadowResult
+) -> None:
     paths = [path for path in dict.fromkeys(_paths(manifest, disk)) if not options.skips(path)]
     models = model_directories([*paths, *(output.location for output in manifest.outputs.values())])
     outermost = [model for model in sorted(models) if not any(is_within(model, other) for other in models - {model})]
