@@ -79,9 +79,8 @@ class Team:
             line = [self.home / "firesteel", *self.line(code, "--shadow=../killed", f"--allow-host=127.0.0.1:{port}")]
             variables = {**self.variables, "HALFWAY": str(port)}
             with subprocess.Popen(line, cwd=self.work, env=variables, stdout=subprocess.PIPE) as job:
-                ended = os.pidfd_open(job.pid)
-                assert select.select([server, ended], [], [])[0] == [server]
-                os.close(ended)
+                while server not in select.select([server, job.stdout], [], [])[0]:
+                    assert job.stdout.read1(), "the job has ended before it was halfway"
                 job.kill()
                 # Its end says that no process of the driver is left.
                 job.stdout.read()
