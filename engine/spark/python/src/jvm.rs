@@ -49,6 +49,8 @@ impl Jvm<'_> {
             "-XX:-UsePerfData",
             "-Dfile.encoding=UTF-8",
         ]);
+        // Without these, Netty on Java 25 gives Arrow no addresses of its buffers, and each start warns.
+        command.args(["-Dsun.misc.unsafe.memory.access=allow", "--enable-native-access=ALL-UNNAMED"]);
         // Standard output is the user's result, or the executor's line to the JVM.
         command.args(["-Xlog:disable", "-Xlog:all=warning:stderr", "-XX:+DisplayVMOutputToStderr"]);
         // A JVM refuses to start with two collectors.
