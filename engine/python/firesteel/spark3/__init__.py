@@ -5,6 +5,7 @@ This file is for scripts and executors alike. The others need gRPC.
 
 from __future__ import annotations
 
+import functools
 import importlib.util
 import re
 import sys
@@ -32,8 +33,21 @@ def before_pyspark() -> None:
         sys.modules["distutils.version"] = version = ModuleType("distutils.version")
         vars(version)["LooseVersion"] = LooseVersion
 
+    on_import("pyspark.cloudpickle.cloudpickle", _load_cloudpickle)
     on_import("pyspark.sql.utils", _load_utils)
     on_import("pyspark.sql.connect.utils", _load_connect_utils)
+
+
+def _load_cloudpickle(load: Any, module: Any) -> None:
+    """It takes a private function from `pickle`, whose arguments and result Python 3.14 has changed."""
+    load(module)
+    module._getattribute = _attribute_and_parent
+
+
+def _attribute_and_parent(module: ModuleType, name: str) -> tuple[Any, Any]:
+    *path, last = name.split(".")
+    parent = functools.reduce(getattr, path, module)
+    return getattr(parent, last), parent
 
 
 def _load_utils(load: Any, module: Any) -> None:

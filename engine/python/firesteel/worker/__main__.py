@@ -16,6 +16,7 @@ import signal
 import socket
 import sys
 import tempfile
+import warnings
 from typing import IO, Any, NoReturn
 
 from firesteel import import_thin_pyspark, paused_gc, system
@@ -71,6 +72,8 @@ def _serve(listener: socket.socket, control: socket.socket) -> None:
     wake.setblocking(False)
     signal.signal(signal.SIGCHLD, lambda *_: None)
     signal.set_wakeup_fd(wake.fileno())
+    # The other threads are those of Arrow's allocator and of OpenBLAS, which both prepare for a fork.
+    warnings.filterwarnings("ignore", "This process .* is multi-threaded", DeprecationWarning, __name__)
     stacks: dict[int, IO[bytes]] = {}
     while control not in (ready := select.select([listener, control, woken], [], [])[0]):
         if woken in ready:
