@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import select
 import socket
 import subprocess
@@ -78,12 +79,21 @@ class Team:
             port = server.getsockname()[1]
             line = [self.home / "firesteel", *self.line(code, "--shadow=../killed", f"--allow-host=127.0.0.1:{port}")]
             variables = {**self.variables, "HALFWAY": str(port)}
-            with subprocess.Popen(line, cwd=self.work, env=variables, stdout=subprocess.PIPE) as job:
+            output = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+            with subprocess.Popen(line, cwd=self.work, env=variables, **output) as job:
+                printed = b""
                 while server not in select.select([server, job.stdout], [], [])[0]:
-                    assert job.stdout.read1(), "the job has ended before it was halfway"
+                    piece = job.stdout.read1()
+                    assert piece, printed.decode()
+                    printed += piece
                 job.kill()
                 # Its end says that no process of the driver is left.
-                job.stdout.read()
+                printed += job.stdout.read()
+
+        # The masters would keep its executors for two minutes.
+        if self.is_on_cluster:
+            application = re.search(r"app-[\d-]+", printed.decode())[0]
+            subprocess.run([os.environ["SUBMIT"], "--master", os.environ["MASTER"], "kill", application], check=True)
 
     def compare(self, *flags):
         done = self.command("compare", "../shadow", "-o", "json", *flags, *self.flags)

@@ -29,7 +29,12 @@ fn python_path(folders: &[std::path::PathBuf]) -> std::ffi::OsString {
 
 #[test]
 fn user_code_is_held_and_differences_are_reported() {
-    assert_passes("test_command.py", Share::half(), |_| {});
+    for part in Share::of(0, 3).take(["local-1", "local-2", "cluster"]) {
+        match part {
+            "cluster" => on_a_cluster(|cluster| beside_minio("test_cluster.py", Some(cluster))),
+            _ => assert_passes("test_command.py", Share::part(usize::from(part == "local-2"), 2), |_| {}),
+        }
+    }
 }
 
 #[test]
@@ -58,11 +63,6 @@ fn production_stays_unchanged() {
             _ => beside_glue_and_a_rest_catalog(),
         }
     }
-}
-
-#[test]
-fn executors_of_a_cluster_are_held() {
-    on_a_cluster(|cluster| beside_minio("test_cluster.py", Some(cluster)));
 }
 
 fn on_a_cluster(test: impl FnOnce(&Cluster)) {

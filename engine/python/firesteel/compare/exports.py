@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import sys
 import uuid
 from dataclasses import dataclass
 from pathlib import Path
 
 from pyspark.sql import SparkSession
 
+from firesteel.compare.comparison import FAILURES, cause_of
 from firesteel.compare.tables import file_system_of
 
 
@@ -40,6 +42,11 @@ class Exports:
         return copy
 
     def remove(self, spark: SparkSession) -> None:
-        if self.url is not None:
+        """The report counts for more than the space, so a failure is only told."""
+        if self.url is None:
+            return
+        try:
             files, path = file_system_of(spark, self.url)
             files.delete(path, True)
+        except FAILURES as error:
+            print(f"warning: copies of the outputs may be left in {self.url}: {cause_of(error)}", file=sys.stderr)
