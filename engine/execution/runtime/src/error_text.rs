@@ -123,7 +123,7 @@ fn plain(text: &str) -> String {
         );
     }
     if text.contains("failed to decode Protobuf message") && text.ends_with("recursion limit reached") {
-        return "functions, CASE expressions or operators stand in each other too deeply for executors, which take about 45\nhint: CASE \
+        return "functions, CASE expressions or operators are nested too deeply for executors\nhint: CASE \
                 takes many WHEN; CACHE TABLE keeps what an inner part gives"
             .to_owned();
     }
