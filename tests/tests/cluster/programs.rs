@@ -139,7 +139,17 @@ fn exit_codes_and_signals_come_back_as_in_a_shell() {
 #[test]
 fn a_program_asks_for_executors_and_gets_them_in_both_modes() {
     let cluster = Cluster::start(2, 2);
-    let total = example("total");
+    // With its symbols, an unoptimised program is more than can be sent along.
+    let total = cluster.dir().join("total");
+    assert!(
+        std::process::Command::new("strip")
+            .arg("-o")
+            .arg(&total)
+            .arg(example("total"))
+            .status()
+            .unwrap()
+            .success()
+    );
     for mode in MODES {
         let run = submit(
             &cluster,
