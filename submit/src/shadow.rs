@@ -21,6 +21,7 @@ use std::process::Command;
 use std::rc::Rc;
 
 const OUTPUTS_SHOWN: usize = 10;
+const OVERLAY_ERRORS: [&str; 3] = ["Invalid cross-device link", "Value too large", "Read-only file system"];
 const NEEDS: &str =
     "it needs Linux 5.14 or later, and either root or user namespaces; containers need --privileged";
 
@@ -99,9 +100,12 @@ impl ShadowRun {
         DirBuilder::new().recursive(true).mode(0o700).create(directory.scratch()).map_err(unusable)?;
         let _ = fs::remove_file(directory.failure_file());
 
-        let store = choose_store(&directory, flags.shadow_store.as_deref(), is_on_cluster)?;
-
         let events = directory.events().map_err(Failure::usage)?;
+        let has_objects = directory.stores().exists()
+            || events
+                .iter()
+                .any(|event| matches!(event, Event::Wrote { output, .. } if output.recording.is_some()));
+        let store = choose_store(&directory, flags.shadow_store.as_deref(), has_objects, is_on_cluster)?;
         let earlier_events = events.len();
         let job = if flags.is_reader { String::new() } else { job_name(application) };
         if has_ended_badly(&events, &job) {
@@ -180,7 +184,7 @@ impl ShadowRun {
             };
         }
         if !self.quiet {
-            self.report(&outputs, outcome.is_ok());
+            self.report(&outputs, outcome.as_ref().err());
         }
 
         if outcome.is_err()
@@ -214,7 +218,7 @@ impl ShadowRun {
         Err(Failure::new(exit, format!("the shadow run has refused:{listed}")).hint(hint))
     }
 
-    fn report(&self, outputs: &BTreeSet<String>, has_succeeded: bool) {
+    fn report(&self, outputs: &BTreeSet<String>, failure: Option<&Failure>) {
         let shown = self.flags.directory.as_deref().unwrap_or(self.directory.root()).display();
         let store = self.store.as_ref().map(|store| format!(" and {store}")).unwrap_or_default();
         exit::note(&format!(
@@ -227,11 +231,12 @@ impl ShadowRun {
         if outputs.len() > OUTPUTS_SHOWN {
             exit::note(&format!("- and {} more", outputs.len() - OUTPUTS_SHOWN));
         }
-        if !has_succeeded {
-            exit::note(
-                "an error such as `Invalid cross-device link` or `Value too large` comes from the shadow: see the manual's page Shadow runs",
-            );
-        } else if !outputs.is_empty() {
+        let of_overlay = |error: &&str| failure.is_some_and(|failure| failure.message.contains(error));
+        if let Some(error) = OVERLAY_ERRORS.into_iter().find(of_overlay) {
+            exit::note(&format!(
+                "the error `{error}` may come from the shadow: see the manual's page Shadow runs"
+            ));
+        } else if failure.is_none() && !outputs.is_empty() {
             exit::note(&format!("when Spark has run the same job: firesteel compare {shown}"));
         }
     }
@@ -331,34 +336,36 @@ fn parse_store(text: &str) -> Result<String, &'static str> {
     Ok(format!("{scheme}://{}", Vec::from_iter(rest.split('/').filter(|name| !name.is_empty())).join("/")))
 }
 
-/// The URL of the shadow's directory in a store, which its first run with objects has to name.
+/// The URL of the shadow's directory in a store. It can be changed until the shadow has objects, so that a mistyped one can be corrected.
 fn choose_store(
     directory: &ShadowDirectory,
     named: Option<&str>,
+    has_objects: bool,
     is_on_cluster: bool,
 ) -> Result<Option<String>, Failure> {
+    let is_below = |known: &str, named: &str| {
+        known.rsplit_once(STORE_DIRECTORY).is_some_and(|(above, _)| above == named)
+    };
     match (directory.store().map_err(Failure::usage)?, named) {
-        (Some(known), Some(named))
-            if known.rsplit_once(STORE_DIRECTORY).is_none_or(|(above, _)| above != named) =>
-        {
+        (Some(known), named) if named.is_none_or(|named| is_below(&known, named)) => Ok(Some(known)),
+        (Some(known), _) if has_objects => {
             Err(Failure::usage(format!("this shadow has its objects in {known}"))
                 .hint("leave out --shadow-store, or name a new directory with --shadow"))
         }
-        (Some(known), _) => Ok(Some(known)),
-        (None, Some(_)) if directory.stores().exists() || directory.recordings().exists() => Err(
-            Failure::usage("this shadow has its objects on this machine, where executors cannot read them")
-                .hint("name a new directory with --shadow, and give --shadow-store to its first run"),
-        ),
-        (None, Some(named)) => {
+        (None, Some(_)) if has_objects => Err(Failure::usage(
+            "this shadow has its objects on this machine, where executors cannot read them",
+        )
+        .hint("name a new directory with --shadow, and give --shadow-store to its first run")),
+        (_, Some(named)) => {
             let url = format!("{named}{STORE_DIRECTORY}{:016x}", rand::random::<u64>());
             directory.set_store(&url).map_err(Failure::usage)?;
             Ok(Some(url))
         }
-        (None, None) if is_on_cluster => {
+        (_, None) if is_on_cluster => {
             Err(Failure::usage("a shadow run on a cluster needs a directory that all executors can write to")
                 .hint("add --shadow-store s3a://scratch/trials, or run it here with --master 'local[*]'"))
         }
-        (None, None) => Ok(None),
+        (_, None) => Ok(None),
     }
 }
 

@@ -11,7 +11,8 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
-const RUN_LOCALLY: &str = "run this job with --master 'local[*]', which can use the same shadow";
+const RUN_LOCALLY: &str =
+    "run this job with --master 'local[*]'; if it has appended to a table already, in a new shadow";
 
 static SHADOW: OnceLock<Shadow> = OnceLock::new();
 

@@ -212,7 +212,8 @@ def _spare_searches_for_ipython() -> None:
 
 
 def _is_library(frame: FrameType) -> bool:
-    return frame.f_code.co_filename.startswith(LIBRARIES)
+    # Our decorators run in frames of `contextlib`.
+    return frame.f_code.co_filename.startswith(LIBRARIES) or frame.f_globals.get("__name__") == "contextlib"
 
 
 def _in_application(driver: Driver, begin: Any) -> Any:

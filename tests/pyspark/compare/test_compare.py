@@ -81,6 +81,13 @@ def test_random_multisets_are_counted_as_python_counts_them(spark, compare, seed
     assert (equal + changed + only_in_a, equal + changed + only_in_b) == (len(a), len(b))
 
 
+def test_a_column_is_named_although_rows_are_duplicates(compare):
+    rows = "SELECT id % 9 AS shop, id % 3 AS kind, {} AS loaded FROM range(90)"
+    found = compare(rows.format(1), rows.format(2))
+
+    assert (counts(found), [column.name for column in found.rows.columns]) == ((0, 90, 0, 0), ["loaded"])
+
+
 def test_very_many_copies_of_a_row_are_counted(compare):
     assert counts(compare("SELECT 1 AS n FROM range(25003)", "SELECT 1 AS n FROM range(2)")) == (2, 0, 25001, 0)
 

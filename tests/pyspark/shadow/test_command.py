@@ -144,6 +144,7 @@ def test_no_difference_is_missed_and_none_is_made_up(team):
         sql(f"SELECT IF(date'2000-01-01' < current_timestamp(), {n}L, 0) AS amount").write.parquet("chosen")
         sql(f"SELECT 1 AS id, IF({n} = 1, '', NULL) AS text").write.csv("empty")
         sql(f"SELECT 1 AS id, IF({n} = 1, '1', '01') AS month").write.partitionBy("month").parquet("months")
+        open("metrics.json", "w").write('{\\n  "n": %d\\n}' % n)
         os.mkdir("moved")
         for format, target in [("parquet", "moved"), ("json", "report.json")]:
             numbers(0, 2).withColumn("k", F.lit(n)).coalesce(1).write.save("staged", format)

@@ -93,3 +93,30 @@ def test_a_stream_that_deletes_its_inputs(team, root):
         stalling(numbers(0, 1)).write.parquet("{root}/last")
     """
     team.prove(stream + rest, ["copied", "last"])
+
+
+def test_tables_that_change_without_a_write_are_compared(team, root):
+    team.run("""
+        for name in ("sales", "dropped_from", "truncated", "doomed"):
+            numbers(0, 4).write.partitionBy("k").saveAsTable(name)
+    """)
+    job = """
+        n = int(open("n").read())
+        numbers(0, 9 + n).write.saveAsTable("sales_new")
+        sql("DROP TABLE sales")
+        sql("ALTER TABLE sales_new RENAME TO sales")
+        spark.table("sales").count()
+        sql(f"ALTER TABLE dropped_from DROP PARTITION (k = {n})")
+        sql(f"TRUNCATE TABLE truncated PARTITION (k = {n})")
+        n and sql("DROP TABLE doomed")
+    """
+    (team.work / "n").write_text("1")
+    team.shadow(job)
+    (team.work / "n").write_text("0")
+    team.run(job)
+
+    report = team.compare()
+
+    verdicts = {output["name"].rpartition("/")[2]: output["verdict"] for output in report["outputs"]}
+    assert verdicts == dict.fromkeys(["sales", "dropped_from", "truncated", "doomed"], "different")
+    assert [job["verdict"] for job in report["jobs"]] == ["different"]

@@ -196,7 +196,8 @@ pub enum CatalogError {
     #[error("{file} is no valid description: {why}; restore or remove the file")]
     Corrupt { file: String, why: String },
     #[error(
-        "cannot {action} {location}: {why}\nhint: --conf spark.sql.warehouse.dir=PATH chooses another warehouse"
+        "cannot {action} {location}: {why}\nhint: {}--conf spark.sql.warehouse.dir=PATH chooses another warehouse",
+        if *.is_denied && .location.starts_with('/') { "--deploy-mode cluster uses the workers' account; " } else { "" }
     )]
     Storage { action: &'static str, location: String, why: String, is_denied: bool },
     #[error(

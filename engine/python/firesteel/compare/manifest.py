@@ -110,7 +110,9 @@ def parse(lines: Iterable[str]) -> Manifest:
 
 def _follow(output: Output, earlier: Output) -> None:
     output.first_run = earlier.first_run
-    output.is_append &= earlier.is_append
+    # An event without a format is no write of rows, and says nothing of their mode.
+    modes = [event.is_append for event in (earlier, output) if event.format]
+    output.is_append = bool(modes) and all(modes)
     # The job may have changed since an earlier run.
     if earlier.run is not output.run:
         output.variations.clear()

@@ -52,6 +52,17 @@ def _paths(manifest: Manifest, disk: Path) -> Iterator[str]:
             yield from (f"{real}/{name}" for name in files if is_own(real, name) and not name.startswith("."))
 
 
+def _is_table(path: str, own: str) -> bool:
+    if os.path.isdir(own):
+        return True
+    if path.endswith(".json"):
+        # `json.dump` with an indent writes a document, such as a job's metrics.
+        with open(own, "rb") as file:
+            if file.readline(3).strip() == b"{":
+                return False
+    return is_data_file(path) and (os.path.exists(path) or not path.endswith((".json", ".txt")))
+
+
 def _compare_table(
     spark: SparkSession, manifest: Manifest, path: str, own: str, exports: Exports, options: CompareOptions
 ) -> OutputResult:
@@ -86,9 +97,7 @@ def compare(
 
     for path in (path for path in paths if not any(is_within(path, model) for model in models)):
         own = f"{disk}{path}"
-        if os.path.isdir(own) or (
-            is_data_file(path) and (os.path.exists(path) or not path.endswith((".json", ".txt")))
-        ):
+        if _is_table(path, own):
             found.outputs.append(_compare_table(spark, manifest, path, own, exports, options))
         elif not os.path.isfile(path):
             found.other_files.append(OtherFile(path, "no real file"))

@@ -113,7 +113,7 @@ def _summary(comparison: Comparison) -> list[str]:
         )
     if rows.changed and rows.key_is_guessed:
         sentences.append(f"Changed rows were paired by {', '.join(rows.key)}. Pass --key to choose other columns.")
-    if not rows.key and rows.only_in_a.rows and rows.only_in_b.rows:
+    if (not rows.key or rows.key_is_guessed and not rows.changed) and rows.only_in_a.rows and rows.only_in_b.rows:
         sentences.append("Pass --key COLUMN to pair the rows and see which columns differ.")
     return sentences + comparison.notes
 
@@ -177,7 +177,8 @@ def _shadow_sections(found: ShadowResult) -> list[Section]:
             sentences += _summary(compared)
             if 0 < compared.rows.only_in_b.duplicates == compared.rows.only_in_b.rows:
                 sentences.append(
-                    "A job that appends has to run in the shadow before Spark runs it, or its rows are there twice."
+                    "A job that appends has to run in the shadow before Spark runs it, and only once, or its rows are "
+                    "there twice. A run that has failed counts too."
                 )
             elif output.verdict == "different" and compared.a.rows == compared.b.rows:
                 sentences.append(VARYING_CAUSES)

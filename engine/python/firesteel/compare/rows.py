@@ -180,7 +180,9 @@ class RowComparison:
         estimates = [F.approx_count_distinct(F.xxhash64(*map(_hashable, key)), 0.01) for key in candidates]
         distinct = a.agg(*estimates).collect()[0]
         keys = (key for key, count in zip(candidates, distinct, strict=True) if count >= KEY_DISTINCT_SHARE * rows_in_a)
-        return next(keys, [])
+        # With duplicate rows nothing identifies one, but rows that agree in most columns are still worth pairing.
+        most_columns = candidates[0] if 2 * len(candidates[0]) > len(self._columns) else []
+        return next(keys, most_columns)
 
     def _describe_changes(self, pairs: DataFrame, key: list[ComparedColumn], found: RowDifferences) -> None:
         counts = [F.count_if(~self._is_close(column)) for column in self._columns]

@@ -218,10 +218,13 @@ def compare_outputs(
         found.outputs += filter(None, [_compare_output(spark, manifest, output, exports, name, options)])
     own_files.compare(spark, manifest, directory / "disk", exports, options, found)
 
+    def is_written(location: str) -> bool:
+        return manifest.is_written(location) or any(is_within(location, output.name) for output in found.outputs)
+
     for run in manifest.runs.values():
         own = [output for output in found.outputs if output.job == run.job]
         differs = any(output.verdict == "different" for output in own)
-        inputs = [location for location in dict.fromkeys(run.inputs) if differs and not manifest.is_written(location)]
+        inputs = [location for location in dict.fromkeys(run.inputs) if differs and not is_written(location)]
         changed = [location for location in inputs if _has_changed(spark, location, run.started_ms)]
         verdict = _verdict(run, own, changed)
         found.jobs.append(

@@ -354,7 +354,11 @@ impl StatementContext<'_> {
     }
 
     pub fn drop_entry(&self, table: &Table, purge: bool) -> Result<(), Condition> {
-        self.in_catalog(table.stored_name()?.catalog.drop_or_purge(&self.as_stored(table)?, purge))
+        let entry = self.as_stored(table)?;
+        if entry.managed_location().is_some() {
+            self.note_changed_table(&entry)?;
+        }
+        self.in_catalog(table.stored_name()?.catalog.drop_or_purge(&entry, purge))
     }
 
     /// Forgets the cached rows of a table, and of what was read from its files.
@@ -373,6 +377,7 @@ impl StatementContext<'_> {
         self.check_no_transaction("deleting the files of a table")?;
         table.check_supported()?;
         let Definition::Stored(catalog, metadata) = &table.definition else { return Ok(()) };
+        self.note_changed_table(metadata)?;
         self.in_catalog(catalog.truncate_table(metadata, partition))?;
         metadata.managed_location().map_or(Ok(()), |location| self.changed(location))
     }

@@ -345,6 +345,10 @@ impl SparkTable for LakeEntry {
         let (name, levels) = levels.split_last().ok_or_else(|| invalid_plan("a table needs a name"))?;
         let namespace = if levels.is_empty() { from.database.clone() } else { levels.join(".") };
 
+        cx.note_output(|| firesteel_shadow::Output {
+            table: Some(format!("{}.{namespace}.{name}", catalog.name())),
+            ..firesteel_shadow::Output::files(self.entry.location())
+        })?;
         cx.wait(catalog.rename_table((&from.database, &from.name), (&namespace, name)))??;
         OpenTables::of(cx).all().clear();
         Ok(())

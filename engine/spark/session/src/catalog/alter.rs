@@ -53,7 +53,14 @@ impl StatementContext<'_> {
     pub fn rename_entry(&self, table: &Table, to: &[String]) -> Result<(), Condition> {
         let name = table.stored_name()?;
         let to = self.new_name(&name, to)?;
-        self.in_catalog(name.catalog.rename_table(&self.as_stored(table)?, to))
+        self.in_catalog(name.catalog.rename_table(&self.as_stored(table)?, to))?;
+
+        if firesteel_shadow::Shadow::current().is_some()
+            && let Some(renamed) = self.in_catalog(name.catalog.load_table(&name.database, to))?
+        {
+            self.note_changed_table(&renamed)?;
+        }
+        Ok(())
     }
 
     /// For a view, or a table of which only the catalog knows the columns and properties.

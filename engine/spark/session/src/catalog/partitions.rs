@@ -238,6 +238,7 @@ impl StatementContext<'_> {
 
         if let Some((metastore, entry)) = registered.filter(|_| drops) {
             self.check_no_transaction("DROP PARTITION")?;
+            self.note_changed_table(entry)?;
             let dropped: Vec<_> = partitions.iter().map(|name| partition_values(name)).collect();
             self.in_catalog(metastore.drop_partitions(entry, &dropped, true))?;
             return self.changed(table.location());

@@ -7,6 +7,7 @@ use crate::extensions::lock;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_shadow::{Event, Output, OutputKind, Shadow, ShadowError, Variation};
+use firesteel_sources::catalog::TableMetadata;
 use firesteel_sources::shadow::{condition_of, plain_location};
 use firesteel_spark_tree::{Condition, Options, SaveMode};
 use std::collections::BTreeMap;
@@ -71,6 +72,15 @@ impl StatementContext<'_> {
     pub(crate) fn note_mode(&self, mode: SaveMode) {
         if Shadow::current().is_some() {
             self.extensions.get::<Writing>().is_append.store(mode == SaveMode::Append, Ordering::Relaxed);
+        }
+    }
+
+    /// For a statement that changes which rows a table's directory has, without writing any.
+    pub(crate) fn note_changed_table(&self, table: &TableMetadata) -> Result<(), Condition> {
+        // Only its catalog knows the current version of an Iceberg table, and its commits are noted by that name.
+        match table.files().filter(|files| !files.format.eq_ignore_ascii_case("iceberg")) {
+            Some(files) => self.note_output(|| Output::files(&files.location)),
+            None => Ok(()),
         }
     }
 

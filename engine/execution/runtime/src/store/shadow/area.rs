@@ -35,6 +35,11 @@ fn hash_of(key: &Path) -> String {
     data_encoding::HEXLOWER.encode(&Sha256::digest(key.as_ref()))
 }
 
+/// Callers would blame the table that they were asked for.
+pub(super) fn unusable(error: Error) -> Error {
+    Error::Generic { store: "shadow (its directory, or --shadow-store)", source: Box::new(error) }
+}
+
 impl Area {
     pub fn new(store: Arc<dyn ObjectStore>, root: Path) -> Self {
         Self { store, root }
@@ -82,7 +87,8 @@ impl Area {
 
     pub(super) async fn news(&self) -> Result<Vec<News>> {
         let listed = self.store.list(Some(&self.root.clone().join(NEWS)));
-        let files: Vec<Path> = listed.map_ok(|object| object.location).try_collect().await?;
+        let files: Vec<Path> =
+            listed.map_ok(|object| object.location).try_collect().await.map_err(unusable)?;
         let news = files.into_iter().filter_map(|file| {
             // HDFS shows a file under another name while it is written.
             let (hash, id) = file.filename()?.split_once('-')?;

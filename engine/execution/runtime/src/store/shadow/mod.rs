@@ -401,7 +401,7 @@ impl ObjectStore for ShadowStore {
     async fn put_opts(&self, key: &Path, payload: PutPayload, options: PutOptions) -> Result<PutResult> {
         let file = new_file_name();
         let size = payload.content_length() as u64;
-        self.area.store.put(&self.area.content(&file), payload).await?;
+        self.area.store.put(&self.area.content(&file), payload).await.map_err(area::unusable)?;
         self.publish_new(key, file, size, options.mode).await
     }
 
