@@ -38,5 +38,9 @@ def test_a_rest_catalog(team):
             rows(query)
         stalling(numbers(8, 9)).writeTo("ice.shop.orders").append()
     """
-    team.prove(job, ["ice.shop.orders", "ice.fresh.copied"], lambda: copy.deepcopy((server.namespaces, server.tables)))
+    team.prove(
+        job,
+        ["ice.shop.new_name", "ice.shop.orders", "ice.fresh.copied"],
+        lambda: copy.deepcopy((server.namespaces, server.tables)),
+    )
     assert "not-for-logs" not in (team.home / "shadow/manifest.jsonl").read_text()
