@@ -100,7 +100,10 @@ impl ApplicationChannels {
         let Ok(channel) = self.worker(address).await else { return false };
         let request = v1::DiscardRequest { application_id, ..Default::default() };
         let answer = ShuffleClient::new(channel).discard(request).await;
-        !answer.is_err_and(|status| status.code() == tonic::Code::Unavailable)
+        // While a worker is away, another kind of server may have got its port.
+        !answer.is_err_and(|status| {
+            matches!(status.code(), tonic::Code::Unavailable | tonic::Code::Unimplemented)
+        })
     }
 
     async fn dial(&self, address: &str, tls: Option<&ClientTls>) -> Result<BoxCloneSyncChannel> {
