@@ -12,7 +12,9 @@
 
 mod make;
 
-pub use make::{InitError, TokenChange, add_token, init, list_tokens, renew, revoke_token, set_owners};
+pub use make::{
+    InitError, TokenChange, add_token, add_token_by_hash, init, list_tokens, renew, revoke_token, set_owners,
+};
 
 use crate::access::{Access, OwnerRules};
 use crate::authority::{MASTERS_NAME, WORKERS_NAME};

@@ -20,7 +20,8 @@ pub use application::{ApplicationIdentity, ApplicationSecurity};
 pub use authority::{Authority, Issued, MASTERS_NAME, Validity, WORKERS_NAME};
 pub use directory::{
     InitError, MasterSecurity, RENEW_DAYS, RENEW_WITHIN, SecurityError, TokenChange, UserSecurity,
-    WorkerSecurity, add_token, init, list_tokens, made_with, renew, revoke_token, set_owners, user_files,
+    WorkerSecurity, add_token, add_token_by_hash, init, list_tokens, made_with, renew, revoke_token,
+    set_owners, user_files,
 };
 pub use listener::{Caller, Listener};
 pub use open_connections::raise_open_files_limit;
@@ -29,4 +30,4 @@ pub use tls::{
     ClientTls, EXPIRED, Identity, OwnCertificate, Refusal, Roots, ServerTls, TlsError, default_provider,
     refusal,
 };
-pub use tokens::{Denied, Entry, Tokens, TokensError, User, new_token};
+pub use tokens::{Denied, Entry, Tokens, TokensError, User, new_token, token_hash};

@@ -63,7 +63,8 @@ pub fn new_token() -> std::io::Result<Secret> {
     Ok(Secret::new(hex(&bytes)))
 }
 
-fn hash(token: &str) -> String {
+/// What the file of tokens has in a token's place.
+pub fn token_hash(token: &str) -> String {
     hex(digest(&SHA256, token.as_bytes()).as_ref())
 }
 
@@ -80,19 +81,21 @@ pub(crate) fn check_name(name: &str) -> Result<(), TokensError> {
 
 impl Entry {
     pub(crate) fn new(user: User, token: &Secret) -> Self {
-        Self { user, hash: hash(token.expose()) }
+        Self { user, hash: token_hash(token.expose()) }
+    }
+
+    /// `None` if the name or the hash is none.
+    pub(crate) fn of_hash(user: User, hash: &str) -> Option<Self> {
+        check_name(&user.name).ok()?;
+        let is_hash = hash.len() == 64 && hash.bytes().all(|b| b.is_ascii_hexdigit());
+        is_hash.then(|| Self { user, hash: hash.to_ascii_lowercase() })
     }
 
     fn parse(line: &str) -> Option<Self> {
         let mut words = line.split_whitespace();
         let (name, access, hash) = (words.next()?, words.next()?.parse().ok()?, words.next()?);
         let until = words.next().map(str::parse).transpose().ok()?;
-        check_name(name).ok()?;
-        let is_hash = hash.len() == 64 && hash.bytes().all(|b| b.is_ascii_hexdigit());
-        (is_hash && words.next().is_none()).then(|| Self {
-            user: User { name: name.to_owned(), access, until },
-            hash: hash.to_ascii_lowercase(),
-        })
+        Self::of_hash(User { name: name.to_owned(), access, until }, hash).filter(|_| words.next().is_none())
     }
 
     fn line(&self) -> String {
@@ -160,7 +163,7 @@ impl Tokens {
     }
 
     fn check_at(&self, token: &str, now: u64) -> Result<User, Denied> {
-        let guess = hash(token);
+        let guess = token_hash(token);
         let mut found = None;
         for entry in self.entries()?.iter() {
             if Secret::new(entry.hash.as_str()).matches(&guess) {

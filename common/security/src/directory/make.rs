@@ -47,6 +47,8 @@ pub enum InitError {
     HasToken(String),
     #[error("{0:?} means something else already\nhint: choose another name")]
     Reserved(String),
+    #[error("that is no hash of a token\nhint: give the token's SHA-256, as 64 hexadecimal digits")]
+    NoHash,
     #[error("no random bytes: {0}")]
     Random(io::Error),
 }
@@ -182,6 +184,17 @@ pub fn add_token(dir: &Path, user: User) -> Result<TokenChange, InitError> {
     Ok(TokenChange { changed, user: own })
 }
 
+/// Lets in whoever has the token with this [hash](crate::token_hash), which itself never comes here.
+pub fn add_token_by_hash(dir: &Path, user: User, hash: &str) -> Result<(), InitError> {
+    check_name(&user.name)?;
+    let entry = Entry::of_hash(user, hash).ok_or(InitError::NoHash)?;
+    let add = |entries: &mut Vec<Entry>| {
+        entries.push(entry.clone());
+        Ok(())
+    };
+    change_tokens(dir, add).map(drop)
+}
+
 /// Takes a token back. Its owner's directory stays, and opens nothing.
 pub fn revoke_token(dir: &Path, name: &str) -> Result<TokenChange, InitError> {
     let mut any = false;
@@ -315,6 +328,20 @@ mod tests {
         revoke_token(dir, "ana").unwrap();
         assert!(master.tokens.check(token.expose()).is_err());
         assert!(matches!(revoke_token(dir, "ana"), Err(InitError::NoToken(_))));
+    }
+
+    #[test]
+    fn a_token_can_be_added_by_its_hash() {
+        let place = tempfile::tempdir().unwrap();
+        let dir = place.path();
+        init(dir, &[]).unwrap();
+        let ana = User { name: "ana".into(), access: Access::View, until: None };
+
+        assert!(matches!(add_token_by_hash(dir, ana.clone(), "own token"), Err(InitError::NoHash)));
+        add_token_by_hash(dir, ana.clone(), &crate::token_hash("own token")).unwrap();
+
+        let master = MasterSecurity::load(&dir.join("master")).unwrap();
+        assert_eq!(master.tokens.check("own token"), Ok(ana));
     }
 
     #[test]
