@@ -173,7 +173,7 @@ class Namespace:
 
     def describe(self):
         """Returns the pods, the events and the end of each log, for the report of a failure."""
-        parts = [self.kubectl("get", "pods,events", "--output=wide")]
+        parts = [self.kubectl("get", "pods", "--output=wide"), self.kubectl("get", "events")]
         for log in sorted(Path("/var/log/pods").glob(f"{self.name}_*/*/*.log")):
             parts.append(f"--- {log}\n{log.read_text(errors='replace')[-4000:]}")
         return "\n".join(parts)

@@ -176,7 +176,8 @@ def start_kubelet():
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
         "containerRuntimeEndpoint": f"unix://{CONTAINERD_SOCKET}",
-        "featureGates": {"KubeletInUserNamespace": True},
+        # Without control groups, the code that resizes pods can crash the kubelet, also when no pod is resized.
+        "featureGates": {"KubeletInUserNamespace": True, "InPlacePodVerticalScaling": False},
         "cgroupsPerQOS": False,
         "enforceNodeAllocatable": [],
         "localStorageCapacityIsolation": False,

@@ -2,10 +2,6 @@
 
 from pathlib import Path
 
-import pytest
-
-pytestmark = pytest.mark.long
-
 SCRIPT = """
 import os, ssl, urllib.error, urllib.request
 from pathlib import Path
