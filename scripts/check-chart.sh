@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lints the Helm chart, and renders it for one master and for three.
+# Lints the Helm chart, and renders it for one master, for three, and with the optional values of its test.
 #
 # usage: scripts/check-chart.sh
 set -eu
@@ -8,8 +8,13 @@ case "${1:-}" in -h | --help) print_help && exit 0 ;; esac
 
 "$root/scripts/get-conda.sh" kubernetes-helm 4.2.0
 helm=$target_dir/conda/kubernetes-helm/bin/helm
-for replicas in 1 3; do
-    values=(--set "image=firesteel,master.replicas=$replicas,warehouse=s3://bucket/warehouse")
-    "$helm" lint --quiet --strict "${values[@]}" "$root/scripts/chart"
-    "$helm" template "${values[@]}" "$root/scripts/chart" >/dev/null
-done
+
+check() {
+    set -- --set image=firesteel,warehouse=s3://bucket/warehouse "$@" "$root/scripts/chart"
+    "$helm" lint --quiet --strict "$@"
+    "$helm" template "$@" >/dev/null
+}
+
+check --set master.replicas=1
+check --set master.replicas=3
+check --values "$root/tests/kubernetes/chart-values.yaml"

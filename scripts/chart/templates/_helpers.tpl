@@ -6,6 +6,12 @@ app.kubernetes.io/instance: {{ (first .).Release.Name }}
 app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
+{{- define "firesteel.annotations" -}}
+{{- range $name, $value := (get (first .).Values (last .)).podAnnotations }}
+{{ quote $name }}: {{ quote $value }}
+{{- end }}
+{{- end }}
+
 {{- define "firesteel.pod" -}}
 {{- $values := (first .).Values -}}
 # Applications could read the token.

@@ -1,4 +1,7 @@
 {{- $role := list . "master" }}
+{{- /* An upgrade with --reuse-values has no defaults for values that are new. */}}
+{{- $affinity := .Values.master.sessionAffinity | default "ClientIP" }}
+{{- if not (has $affinity (list "ClientIP" "None")) }}{{ fail "master.sessionAffinity must be ClientIP or None" }}{{ end }}
 # Gives each master its name, also before it is ready.
 apiVersion: v1
 kind: Service
@@ -15,11 +18,16 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ .Release.Name }}
+  {{- with .Values.master.serviceAnnotations }}
+  annotations:
+    {{- range $name, $value := . }}
+    {{ quote $name }}: {{ quote $value }}
+    {{- end }}
+  {{- end }}
 spec:
   type: {{ .Values.master.serviceType }}
   selector: {{- include "firesteel.labels" $role | nindent 4 }}
-  # A login to the web UI counts on one master.
-  sessionAffinity: ClientIP
+  sessionAffinity: {{ $affinity }}
   ports:
     - {name: submit, port: 7077}
     - {name: web, port: 8080}

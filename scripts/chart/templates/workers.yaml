@@ -15,6 +15,9 @@ spec:
     matchLabels: {{- include "firesteel.labels" $role | nindent 6 }}
   template:
     metadata:
+      {{- with include "firesteel.annotations" $role }}
+      annotations: {{- trim . | nindent 8 }}
+      {{- end }}
       labels: {{- include "firesteel.labels" $role | nindent 8 }}
         {{- range $name, $value := $worker.podLabels }}
         {{ quote $name }}: {{ quote $value }}
@@ -46,8 +49,16 @@ spec:
           env:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            {{- range $worker.env }}
+            - {{ toJson . }}
+            {{- end }}
           resources:
-            requests: {cpu: {{ $worker.cores }}, memory: {{ $worker.memoryGi }}Gi}
+            requests:
+              cpu: {{ $worker.cores }}
+              memory: {{ $worker.memoryGi }}Gi
+              {{- with $worker.storage }}
+              ephemeral-storage: {{ quote . }}
+              {{- end }}
             limits: {memory: {{ $worker.memoryGi }}Gi}
           readinessProbe:
             httpGet: {scheme: HTTPS, port: 8081, path: /healthz}
@@ -69,3 +80,16 @@ spec:
         {{- range $worker.volumes }}
         - {{ toJson . }}
         {{- end }}
+{{- if not (kindIs "invalid" $worker.maxUnavailable) }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ .Release.Name }}-worker
+spec:
+  maxUnavailable: {{ $worker.maxUnavailable }}
+  # A worker that is not ready must not hold up the drain of its node.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels: {{- include "firesteel.labels" $role | nindent 6 }}
+{{- end }}
