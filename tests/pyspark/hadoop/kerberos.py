@@ -10,7 +10,13 @@ import servers
 
 REALM = "FIRESTEEL.TEST"
 USER = "alice"
-PRINCIPALS = {USER: USER, "hdfs": "hdfs/localhost", "hive": "hive/localhost", "http": "HTTP/localhost"}
+PRINCIPALS = {
+    USER: USER,
+    "hdfs": "hdfs/localhost",
+    "hive": "hive/localhost",
+    "http": "HTTP/localhost",
+    "yarn": "yarn/localhost",
+}
 # Only TCP, because only that port is reserved.
 KRB5_CONF = """
 [libdefaults]
@@ -117,15 +123,7 @@ def start_kdc(home: Path) -> Iterator[Kdc]:
 @contextmanager
 def secure_cluster(home: Path, protection: str = "authentication") -> Iterator[SecureCluster]:
     """The protection of RPC, Thrift and blocks is `authentication`, `integrity` or `privacy`."""
-    core_site = {"hadoop.security.authentication": "kerberos", "hadoop.rpc.protection": protection}
-    hdfs_site = {
-        "dfs.namenode.kerberos.principal": f"hdfs/_HOST@{REALM}",
-        "dfs.datanode.kerberos.principal": f"hdfs/_HOST@{REALM}",
-        "dfs.block.access.token.enable": "true",
-        "dfs.data.transfer.protection": protection,
-        "dfs.encrypt.data.transfer.cipher.suites": "AES/CTR/NoPadding",
-        "dfs.replication": "1",
-    }
+    core_site, hdfs_site = client_settings(protection)
     hive_site = {
         "hive.metastore.sasl.enabled": "true",
         "hive.metastore.kerberos.principal": f"hive/_HOST@{REALM}",
@@ -134,7 +132,7 @@ def secure_cluster(home: Path, protection: str = "authentication") -> Iterator[S
 
     with start_kdc(home / "kdc") as kdc:
         cluster = SecureCluster(kdc, home / "conf")
-        settings = {**core_site, **hdfs_site, **hive_site, **_server_settings(kdc)}
+        settings = {**core_site, **hdfs_site, **hive_site, **server_settings(kdc)}
         with servers.hdfs(home, 1, settings, [kdc.java_option]) as hdfs:
             settings["fs.defaultFS"] = core_site["fs.defaultFS"] = hdfs.url.replace("127.0.0.1", "localhost")
             servers.write_settings(cluster.conf_dir / "core-site.xml", core_site)
@@ -147,7 +145,21 @@ def secure_cluster(home: Path, protection: str = "authentication") -> Iterator[S
                 yield cluster
 
 
-def _server_settings(kdc: Kdc) -> dict[str, object]:
+def client_settings(protection: str) -> tuple[dict[str, str], dict[str, str]]:
+    """Those of core-site.xml and those of hdfs-site.xml."""
+    core_site = {"hadoop.security.authentication": "kerberos", "hadoop.rpc.protection": protection}
+    hdfs_site = {
+        "dfs.namenode.kerberos.principal": f"hdfs/_HOST@{REALM}",
+        "dfs.datanode.kerberos.principal": f"hdfs/_HOST@{REALM}",
+        "dfs.block.access.token.enable": "true",
+        "dfs.data.transfer.protection": protection,
+        "dfs.encrypt.data.transfer.cipher.suites": "AES/CTR/NoPadding",
+        "dfs.replication": "1",
+    }
+    return core_site, hdfs_site
+
+
+def server_settings(kdc: Kdc) -> dict[str, object]:
     """A server would take the machine's name for _HOST."""
     return {
         "dfs.namenode.kerberos.principal": f"hdfs/localhost@{REALM}",

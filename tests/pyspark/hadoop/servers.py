@@ -91,24 +91,7 @@ def hdfs(
     with ExitStack() as stack:
         url = f"hdfs://127.0.0.1:{stack.enter_context(reserved_port())}"
         http_port = stack.enter_context(reserved_port())
-        defaults = {
-            "fs.defaultFS": url,
-            "hadoop.tmp.dir": "${user.dir}",
-            "ipc.client.connect.retry.interval": 200,
-            "ipc.client.connect.max.retries": 5 * START_SECONDS,
-            "dfs.replication": min(datanodes, 2),
-            "dfs.namenode.avoid.write.stale.datanode": "true",
-            "dfs.namenode.stale.datanode.interval": 3000,
-            "dfs.permissions.enabled": "true",
-            "dfs.heartbeat.interval": "1s",
-            "dfs.namenode.http-address": f"127.0.0.1:{http_port}",
-            "dfs.namenode.fs-limits.min-block-size": 512,
-            "dfs.namenode.redundancy.considerLoad": "false",
-            "dfs.datanode.hostname": "127.0.0.1",
-            "dfs.datanode.address": "127.0.0.1:0",
-            "dfs.datanode.ipc.address": "127.0.0.1:0",
-            "dfs.datanode.http.address": "127.0.0.1:0",
-        }
+        defaults = hdfs_settings(url, http_port, datanodes)
 
         def start(name: str, *arguments: str) -> Server:
             for file in ("core-site.xml", "hdfs-site.xml"):
@@ -122,6 +105,27 @@ def hdfs(
         namenode = start("namenode", NAMENODE)
         wait_until(lambda: _writable_datanodes(http_port) == datanodes, [namenode, *workers])
         yield HdfsCluster(url, namenode, workers)
+
+
+def hdfs_settings(url: str, http_port: int, datanodes: int) -> dict[str, object]:
+    return {
+        "fs.defaultFS": url,
+        "hadoop.tmp.dir": "${user.dir}",
+        "ipc.client.connect.retry.interval": 200,
+        "ipc.client.connect.max.retries": 5 * START_SECONDS,
+        "dfs.replication": min(datanodes, 2),
+        "dfs.namenode.avoid.write.stale.datanode": "true",
+        "dfs.namenode.stale.datanode.interval": 3000,
+        "dfs.permissions.enabled": "true",
+        "dfs.heartbeat.interval": "1s",
+        "dfs.namenode.http-address": f"127.0.0.1:{http_port}",
+        "dfs.namenode.fs-limits.min-block-size": 512,
+        "dfs.namenode.redundancy.considerLoad": "false",
+        "dfs.datanode.hostname": "127.0.0.1",
+        "dfs.datanode.address": "127.0.0.1:0",
+        "dfs.datanode.ipc.address": "127.0.0.1:0",
+        "dfs.datanode.http.address": "127.0.0.1:0",
+    }
 
 
 @contextmanager
