@@ -175,6 +175,11 @@ pub struct Args {
     #[arg(long, env = "FIRESTEEL_WORKER_DRAIN_WITHIN", value_name = "TIME", default_value = "0", value_parser = parse_seconds)]
     pub drain_within: Duration,
 
+    /// Serve one application in a container of its own, as on Kubernetes and YARN: its processes get this worker's whole environment,
+    /// their logs are copied to its output, and it ends when the master has been away for 30 s
+    #[arg(long)]
+    pub dedicated: bool,
+
     /// How large a file of a process's log may become before the next is begun, like 16m
     #[arg(long, env = "FIRESTEEL_WORKER_LOG_MAX_SIZE", value_name = "SIZE", default_value = "16m")]
     pub log_max_size: MemorySize,
@@ -325,6 +330,7 @@ pub struct Config {
     pub adopt_within: Duration,
     pub pass_env: Vec<String>,
     pub drain_within: Duration,
+    pub is_dedicated: bool,
     pub ready_file: Option<PathBuf>,
     /// `None`: whoever reaches a port may use it.
     pub security_dir: Option<PathBuf>,
@@ -468,6 +474,7 @@ impl Config {
             adopt_within: args.adopt_within,
             pass_env: args.pass_env.clone(),
             drain_within: args.drain_within,
+            is_dedicated: args.dedicated,
             ready_file: args.ready_file.clone().map(absolute).transpose()?,
             security_dir,
             otlp_endpoint: args.otlp_endpoint.clone(),

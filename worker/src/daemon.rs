@@ -4,6 +4,7 @@ use crate::adoption::{self, Fate, Found};
 use crate::agent::{Agent, AgentError, Link};
 use crate::boottime::{self, Alarm};
 use crate::config::{Config, DEFAULT_WEBUI_PORT, WebuiPort};
+use crate::dedicated::{self, LogCopies};
 use crate::equipment::Inventory;
 use crate::launcher::{Context, Launcher};
 use crate::logs::LogService;
@@ -138,7 +139,9 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
     let programs = Arc::new(Programs::open(&config.supervisor, &config.engine));
     let places = Places { workdir: &workdir, programs: &programs };
     let isolation = probe(&config.sandbox, &places).await?;
-    tell(&config.sandbox.mode, &isolation);
+    if !config.is_dedicated {
+        tell(&config.sandbox.mode, &isolation);
+    }
     end_groups(&isolation, &found);
     let table = (config.sandbox.mode != Mode::None).then(|| isolation.table().clone());
     let id = workdir.worker_id(|| new_worker_id(&config.host))?;
@@ -176,6 +179,9 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
     let credentials = security.as_ref().map(|own| Credentials::tls(own.to_masters.clone()));
     let masters = Masters::with(&config.masters, credentials.unwrap_or_default());
     let python = crate::python::watch(config.python.clone());
+    // The variables that are handed on are UTF-8.
+    let variables = std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
     let context = Arc::new(Context {
         python: python.clone(),
         worker: id.clone(),
@@ -187,13 +193,10 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
         master_url: config.masters.clone(),
         masters: masters.clone(),
         authorities: security.as_ref().map(|own| own.authorities.clone()),
-        environment: crate::environment::inherited(
-            std::env::vars_os().filter_map(|(name, value)| {
-                // The few variables that are handed on are UTF-8.
-                Some((name.into_string().ok()?, value.into_string().ok()?))
-            }),
-            &config.pass_env,
-        ),
+        environment: match config.is_dedicated {
+            true => variables.collect(),
+            false => crate::environment::inherited(variables, &config.pass_env),
+        },
         start_timeout: START_TIMEOUT,
         ready_timeout: READY_TIMEOUT,
         end_timeout: adoption::END_TIMEOUT,
@@ -228,6 +231,7 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
     let usage = Arc::new(Usage::default());
     let (link_in, link) = watch::channel(Link::Down { reason: None });
     let logs = LogService { root: logs_root, snapshots: handle.snapshots() };
+    let log_copies = config.is_dedicated.then(|| LogCopies::start(logs.clone()));
     let logs = WorkerLogsServer::new(logs).max_decoding_message_size(REQUEST_BYTES_MAX);
     let sessions =
         WorkerSessionsServer::new(SessionService { workdir: workdir.clone(), snapshots: handle.snapshots() });
@@ -288,6 +292,7 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
         },
     };
     let mut agent = tokio::spawn(agent.run());
+    let master_is_gone = dedicated::master_is_gone(config.masters.clone(), link.clone());
     let mut announced = tokio::spawn(announce(config.clone(), id, bound, link));
 
     let dismissal = async {
@@ -298,7 +303,7 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
         wants_drain.cancelled().await;
         tokio::time::sleep(config.drain_within).await;
     };
-    tokio::pin!(dismissal, drain_limit);
+    tokio::pin!(dismissal, drain_limit, master_is_gone);
     let mut waiting = true;
     let outcome = loop {
         tokio::select! {
@@ -334,6 +339,7 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
                 tracing::info!("drained: nothing runs here and nobody needs what was kept; leaving");
                 break Ok(());
             }
+            error = &mut master_is_gone, if config.is_dedicated => break Err(error.into()),
             ended = &mut agent => break match ended {
                 Ok(Ok(())) => Ok(()),
                 Ok(Err(error)) => Err(error.into()),
@@ -365,6 +371,9 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
         let _ = std::fs::remove_file(path);
     }
     launching.isolation.leave();
+    if let Some(log_copies) = log_copies {
+        log_copies.finish().await;
+    }
     if let Some(sending) = sending {
         sending.finish().await;
     }

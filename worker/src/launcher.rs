@@ -587,9 +587,9 @@ fn orders(
     let is_executor = matches!(id, ProcessId::Executor(_));
     let mut env = context.environment.clone();
     env.extend(payload.env.into_iter().map(|(name, value)| (name.to_owned(), value)));
-    for name in ["HOME", "TMPDIR"] {
-        env.insert(name.to_owned(), scratch.display().to_string());
-    }
+    env.insert("TMPDIR".to_owned(), scratch.display().to_string());
+    // A dedicated worker passes on its image's home, where libraries keep their models.
+    env.entry("HOME".to_owned()).or_insert_with(|| scratch.display().to_string());
     let logs = context.workdir.logs(id);
     Spec {
         argv: payload.argv,

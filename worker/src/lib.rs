@@ -20,6 +20,7 @@
 //! | [`sessions`] | the way from masters to the socket of a notebook's driver |
 //! | [`shuffle`] | map outputs: their directories, who may read them, how |
 //! | [`usage`], [`meter`] | how busy the machine is, and what each process takes |
+//! | `dedicated` | what differs in a container that was started for one application |
 //! | [`web`] | the worker's own page |
 //! | [`daemon`] | wiring, start and stop |
 
@@ -32,6 +33,7 @@ pub mod boottime;
 pub mod cli;
 pub mod config;
 pub mod daemon;
+mod dedicated;
 mod environment;
 pub mod equipment;
 pub mod kept;
