@@ -105,6 +105,12 @@ pub struct Flags {
     /// What the records of ended applications may take on each master's disk, in MiB [default: 1024] [env: FIRESTEEL_MASTER_HISTORY_MAX_MIB]
     #[arg(long, value_name = "MIB")]
     pub history_max_mib: Option<String>,
+    /// Write an event log of each application into this directory (given by submit, on Kubernetes and YARN)
+    #[arg(long, value_name = "DIR", hide = true)]
+    pub event_log_dir: Option<PathBuf>,
+    /// The number in the id of a new cluster's first application (given by submit, on Kubernetes and YARN)
+    #[arg(long, value_name = "N", hide = true, conflicts_with = "join")]
+    pub first_application_number: Option<u64>,
     /// The directory with this master's certificates and tokens, as `firesteel-master init-security` makes it (DIR/master): TLS and
     /// authentication on every port [env: FIRESTEEL_SECURITY_DIR]
     #[arg(long, value_name = "DIR")]
@@ -150,6 +156,8 @@ pub struct Config {
     pub timing: Timing,
     /// What stays of ended applications, as long as this master leads.
     pub history: HistoryBounds,
+    pub event_log_dir: Option<PathBuf>,
+    pub first_application_number: Option<u64>,
     /// What makes the queues of `--queues-file`.
     pub queues: Vec<Command>,
     /// `None`: every port is open to whoever reaches it.
@@ -460,6 +468,8 @@ pub fn resolve(flags: Flags, environment: impl Fn(&str) -> Option<String>) -> Re
     let queues = pick("queues-file", flags.queues_file, &["FIRESTEEL_MASTER_QUEUES_FILE"]);
     Ok(Config {
         queues: queues.map(|file| read_queues(&file.value)).transpose()?.unwrap_or_default(),
+        event_log_dir: flags.event_log_dir,
+        first_application_number: flags.first_application_number,
         raft_port,
         plan: Plan { join, expect, non_voter: flags.non_voter },
         force_new_cluster: flags.force_new_cluster,

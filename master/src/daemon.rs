@@ -3,11 +3,13 @@
 use crate::config::{Config, ConfigError, check_reach};
 use crate::listen::{bind, bind_first, local_port, raft_ports};
 use firesteel_common::MasterUrl;
+use firesteel_master_core::ClusterState;
 use firesteel_master_node::artifacts::{ArtifactError, Artifacts};
 use firesteel_master_node::audit::Audit;
 use firesteel_master_node::cluster::{Cluster, Parts, now_ms};
 use firesteel_master_node::consensus::{self, Bootstrap, Consensus, FatalError, OpenError, Storage};
 use firesteel_master_node::formation::{self, Beginning, FormationError};
+use firesteel_master_node::history::export;
 use firesteel_master_node::peers::addresses::{AddressBook, AddressFile, Addresses};
 use firesteel_master_node::peers::service::{Presence, Running};
 use firesteel_master_node::{backup, duties, services, sessions};
@@ -103,7 +105,18 @@ impl Daemon {
         let grpc = bind(&config.host, config.port, "--port").await?;
         let web_listener = bind(&config.host, config.webui_port, "--webui-port").await?;
         let (grpc_port, web_port) = (local_port(&grpc)?, local_port(&web_listener)?);
-        let mut storage = Storage::open(&config.data_dir)?.encrypted(backup::encryption(security.as_ref()));
+        let open = || {
+            Ok::<_, OpenError>(
+                Storage::open(&config.data_dir)?.encrypted(backup::encryption(security.as_ref())),
+            )
+        };
+        let mut storage = open()?;
+        if let Some(number) = config.first_application_number
+            && storage.identity().map_err(OpenError::from)?.is_none()
+        {
+            export::begin_with(storage, &ClusterState::for_one_application(number))?;
+            storage = open()?;
+        }
         // Before anything is written to the log: what broken uploads have left may have filled the disk.
         let artifacts = Artifacts::open(&config.data_dir).await?;
         let member = storage.identity().map_err(OpenError::from)?;
@@ -214,7 +227,15 @@ impl Daemon {
         };
         let traces = config.otlp_endpoint.as_ref().map(to_collector).transpose()?;
         let known = (own.clone(), config.plan.clone());
-        duties::start(&mut tasks, &cluster, known, config.history, config.queues.clone(), traces);
+        duties::start(
+            &mut tasks,
+            &cluster,
+            known,
+            config.history,
+            config.event_log_dir.clone(),
+            config.queues.clone(),
+            traces,
+        );
         let own_name = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let own_name = firesteel_proto::channel::leads_to_loopback(&own_name).then_some(own_name);
         let pages = web::router(WebContext {

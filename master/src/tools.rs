@@ -4,6 +4,7 @@ use crate::security_files;
 use clap::Subcommand;
 use firesteel_common::words::utc_time;
 use firesteel_master_node::backup;
+use firesteel_master_node::history::export;
 use firesteel_security::MasterSecurity;
 use std::error::Error;
 use std::io::Write;
@@ -28,6 +29,13 @@ pub enum Tool {
         #[arg(long)]
         paused: bool,
     },
+    /// Make the data directory of a master that shows event logs (started by submit history)
+    #[command(hide = true)]
+    ImportEventLogs {
+        #[arg(long, value_name = "DIR")]
+        data_dir: PathBuf,
+        files: Vec<PathBuf>,
+    },
 }
 
 pub fn run(tool: Tool) -> Result<(), Box<dyn Error>> {
@@ -35,6 +43,14 @@ pub fn run(tool: Tool) -> Result<(), Box<dyn Error>> {
         Tool::Security(tool) => Ok(security_files::run(tool)?),
         Tool::Restore { file, data_dir, security_dir, paused } => {
             restore(&file, &data_dir, security_dir.as_deref(), paused)
+        }
+        Tool::ImportEventLogs { data_dir, files } => {
+            let runtime = tokio::runtime::Builder::new_current_thread().build()?;
+            for (file, why) in runtime.block_on(export::import(files, &data_dir))? {
+                let name = file.file_name().unwrap_or_default().display();
+                let _ = writeln!(std::io::stderr(), "warning: {name} is left out: {why}");
+            }
+            Ok(())
         }
     }
 }

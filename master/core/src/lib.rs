@@ -49,6 +49,7 @@ mod apply;
 mod changes;
 mod command;
 mod desired;
+mod export;
 mod history;
 pub mod invariants;
 mod prices;
@@ -72,6 +73,7 @@ pub use apply::{
 pub use changes::{Changes, changes};
 pub use command::{Command, Outcome, Rejection};
 pub use desired::{Launch, ShuffleTenants, desired, is_drained, shuffle_tenants, shuffle_workers};
+pub use export::ExportedApplication;
 pub use history::{HistoryBounds, history_excess};
 pub use prices::{InvalidPrice, Prices};
 pub use privacy::hide_error;

@@ -68,6 +68,9 @@ pub struct ClusterState {
     pub(crate) finished: BTreeMap<u64, ApplicationId>,
     pub(crate) submitted_total: u64,
     pub(crate) finished_total: u64,
+    /// Only in [an application's own cluster](Self::for_one_application): what is added to the number in its id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) number_offset: Option<u64>,
     /// Submissions that are known by their keys, for as long as their applications are remembered.
     #[serde(default)]
     pub(crate) keys: BTreeMap<String, ApplicationId>,
@@ -112,6 +115,7 @@ impl Default for ClusterState {
             finished: BTreeMap::new(),
             submitted_total: 0,
             finished_total: 0,
+            number_offset: None,
             keys: BTreeMap::new(),
             forgotten_index: 0,
             members: BTreeMap::new(),

@@ -353,3 +353,25 @@ fn outputs_made_for_an_earlier_driver_are_not_kept() {
     assert_eq!(apply(&mut before, 100, ended), Outcome::Ok);
     assert_eq!(shuffle_tenants(&before), shuffle_tenants(&log.state), "its end changes nothing");
 }
+
+#[test]
+fn an_own_cluster_grows_and_exports_its_application_without_secrets() {
+    let mut log = Log { state: ClusterState::for_one_application(700), index: 0 };
+    let mut spec = spec("nightly");
+    spec.conf.insert("spark.hadoop.fs.s3a.secret.key".to_owned(), "hunter2".to_owned());
+    let Outcome::Submitted { id } = log.submit(spec, "", 0) else { panic!("not submitted") };
+    assert!(id.to_string().ends_with("-0700"), "{id}");
+    // Otherwise its queries would not ask for more executors.
+    assert!(!has_whole_cluster(&log.state, log.state.application(&id).unwrap()));
+
+    let running = log.state.export(&id, NOON_MS).unwrap();
+    assert_eq!(running.application.state, ApplicationState::Killed);
+    log.finish(id.clone());
+    let finished = log.state.export(&id, NOON_MS).unwrap();
+    let text = serde_json::to_string(&finished).unwrap();
+    assert!(!text.contains("hunter2") && !text.contains("token 0"), "{text}");
+
+    let shown = ClusterState::of_exported(vec![finished.clone(), finished]);
+    assert_eq!(invariants::check(&shown), Ok(()));
+    assert_eq!(Vec::from_iter(shown.finished().map(|app| app.state)), [ApplicationState::Finished]);
+}

@@ -9,6 +9,7 @@ use crate::{
 };
 use firesteel_master_core::{Command, HistoryBounds};
 use firesteel_telemetry::traces::{Sending, Traces};
+use std::path::PathBuf;
 use tokio::task::JoinSet;
 
 /// Starts each duty as a task; they end when the master stops. Futures are compiled where they are spawned: here, and not with the pages.
@@ -17,6 +18,7 @@ pub fn start(
     cluster: &Cluster,
     (own, plan): (Addresses, Plan),
     history: HistoryBounds,
+    event_log_dir: Option<PathBuf>,
     first_queues: Vec<Command>,
     traces: Option<(Traces, Sending)>,
 ) {
@@ -34,6 +36,9 @@ pub fn start(
     tasks.spawn(disks::run(cluster.clone()));
     tasks.spawn(tidying::run(cluster.clone()));
     tasks.spawn(history::keeper::keep(cluster.clone(), history));
+    if let Some(directory) = event_log_dir {
+        tasks.spawn(history::export::export_all(cluster.clone(), directory));
+    }
     if let Some((traces, sending)) = traces {
         tasks.spawn(traces::tell(cluster.clone(), traces, sending));
     }

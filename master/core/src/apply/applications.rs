@@ -67,7 +67,8 @@ pub(crate) fn submit(
     let queue = crate::queues::admit(state, &spec)?;
     let (not_before_ms, after) = deferred::awaited(state, &spec)?;
     state.submitted_total += 1;
-    let id = ApplicationId::new(at_ms, state.submitted_total);
+    let id =
+        ApplicationId::new(at_ms, state.submitted_total.saturating_add(state.number_offset.unwrap_or(0)));
     for before in &after {
         if let Some(before) = state.applications.get_mut(before) {
             Arc::make_mut(before).followers.insert(id.clone());

@@ -28,6 +28,7 @@ pub fn spare_worker<'a>(state: &'a ClusterState, app: &Application, now_ms: u64)
 
 /// Whether it would get no further executor by asking: none fits anywhere, and nobody else has one to give back.
 pub fn has_whole_cluster(state: &ClusterState, app: &Application) -> bool {
-    state.active().all(|other| other.id == app.id || other.live_executors().next().is_none())
+    !state.grows_on_demand()
+        && state.active().all(|other| other.id == app.id || other.live_executors().next().is_none())
         && !state.alive_workers().any(|worker| worker.takes_work() && worker.free().fits(app.spec.executor))
 }

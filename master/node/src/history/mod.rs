@@ -5,6 +5,7 @@
 //! master answers from it ([`History`]), for as long as the application is remembered.
 
 pub mod events;
+pub mod export;
 pub mod keeper;
 pub mod outputs;
 
