@@ -3,7 +3,9 @@
 use crate::freed::FreedMemory;
 use crate::registry::registry;
 use crate::settings::Settings;
-use crate::{driver, executor, kerberos, launch, local, local_executor, sample_data, spark, store};
+use crate::{
+    driver, executor, kerberos, launch, local, local_executor, sample_data, spark, store, store_files,
+};
 use clap::{Parser, Subcommand};
 use firesteel_common::settings::SHADOW_EXECUTORS;
 use firesteel_common::{DriverLaunch, ExecutorLaunch, OutputFormat};
@@ -80,6 +82,9 @@ enum Command {
         /// Also fetch delegation tokens.
         #[arg(long)]
         tokens: bool,
+        /// Who may renew those of HDFS [default: the user].
+        #[arg(long, requires = "tokens")]
+        renewer: Option<String>,
     },
     /// The same for what this machine knows of AWS (started by submit).
     #[command(hide = true)]
@@ -91,6 +96,9 @@ enum Command {
     /// Reads settings as JSON, and prints as JSON what they may do at this address (started by submit).
     #[command(hide = true)]
     CheckStore { url: String },
+    /// Reads settings and an operation on files in stores as JSON, and prints its answer as JSON (started by submit).
+    #[command(hide = true)]
+    StoreFiles,
     /// Reads as JSON what jobs use, and prints as JSON what would be refused (started by firesteel check).
     #[command(hide = true)]
     CheckSource,
@@ -203,13 +211,13 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
             }
             Ok(0)
         }
-        Command::KerberosLogin { tokens } => {
+        Command::KerberosLogin { tokens, renewer } => {
             let conf = serde_json::from_reader(std::io::stdin())?;
             // SAFETY: the only other thread waits for this one.
             unsafe { kerberos::use_login(&conf, &std::env::temp_dir()) }?;
             serde_json::to_writer(
                 std::io::stdout(),
-                &runtime(1)?.block_on(kerberos::log_in(&conf, tokens))?,
+                &runtime(1)?.block_on(kerberos::log_in(&conf, tokens, renewer.as_deref()))?,
             )?;
             Ok(0)
         }
@@ -228,6 +236,16 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
             serde_json::to_writer(
                 std::io::stdout(),
                 &runtime(2)?.block_on(store::doctor::examine(&url, options)),
+            )?;
+            Ok(0)
+        }
+        Command::StoreFiles => {
+            let (conf, operation) = serde_json::from_reader(std::io::stdin().lock())?;
+            // SAFETY: the only other thread waits for this one.
+            unsafe { kerberos::use_login(&conf, &std::env::temp_dir()) }?;
+            serde_json::to_writer(
+                std::io::stdout(),
+                &runtime(2)?.block_on(store_files::run(&conf, operation))?,
             )?;
             Ok(0)
         }

@@ -14,14 +14,21 @@ use url::Url;
 type Conf = BTreeMap<String, String>;
 
 /// Returns the settings that the application needs besides. A server that gives no token fails only who uses it.
-pub async fn log_in(conf: &Conf, fetches_tokens: bool) -> Result<Conf, Box<dyn Error>> {
+/// `renewer` may renew the tokens of HDFS in the user's place.
+pub async fn log_in(
+    conf: &Conf,
+    fetches_tokens: bool,
+    renewer: Option<&str>,
+) -> Result<Conf, Box<dyn Error>> {
     let mut added = Conf::new();
     // A scheduler such as Oozie may have fetched them.
     let mut tokens = Token::from_token_file_env();
+    // Those of a YARN container are for its application master alone.
+    tokens.retain(|token| !token.kind().starts_with("YARN_"));
     if tokens.is_empty() {
         let user = User::get_user_info(None, true).real_user.ok_or("there is no valid Kerberos ticket")?;
         if fetches_tokens {
-            tokens = fetch_tokens(conf, &user).await?;
+            tokens = fetch_tokens(conf, &user, renewer.unwrap_or(&user)).await?;
         }
         added.insert(format!("spark.hadoop.{}", hadoop::USER), user);
     }
@@ -39,11 +46,11 @@ pub async fn log_in(conf: &Conf, fetches_tokens: bool) -> Result<Conf, Box<dyn E
     Ok(added)
 }
 
-async fn fetch_tokens(conf: &Conf, user: &str) -> Result<Vec<Token>, Box<dyn Error>> {
+async fn fetch_tokens(conf: &Conf, user: &str, renewer: &str) -> Result<Vec<Token>, Box<dyn Error>> {
     let mut tokens = Vec::new();
     let options = Settings::parse(conf)?.store_options;
     for root in file_systems(conf).iter().filter(|_| hadoop::hdfs_needs_kerberos(conf)) {
-        match firesteel_runtime::store::delegation_tokens(root, &options, user).await {
+        match firesteel_runtime::store::delegation_tokens(root, &options, renewer).await {
             Ok(more) => tokens.extend(more),
             Err(error) => eprintln!("no delegation token: {error}"),
         }

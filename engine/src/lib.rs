@@ -11,6 +11,7 @@ pub mod registry;
 pub mod rules;
 pub mod sample_data;
 pub mod spark;
+mod store_files;
 mod test_format;
 
 pub use firesteel_runtime::{

@@ -18,8 +18,10 @@ import shutil
 import subprocess
 import sys
 import sysconfig
+import tempfile
 import threading
 import weakref
+from collections.abc import Iterator
 from typing import Any
 
 from pyspark.errors import PySparkRuntimeError
@@ -32,6 +34,10 @@ from firesteel import client
 HOST = "firesteel.invalid"
 STOP_SECONDS = 15
 LAST_LINES = 10
+FOR_MANAGERS = tuple(
+    f"spark.{group}"
+    for group in "app.name driver. dynamicAllocation. eventLog. executor hadoop. kerberos. kubernetes. ui. yarn.".split()
+)
 # These Pythons start no thread at exit, and gRPC would wait for that thread when its channel is closed.
 HAS_THREADS_AT_EXIT = not (3, 12) <= sys.version_info < (3, 12, 3)
 
@@ -42,13 +48,18 @@ _gateway: Gateway | None = None
 class Gateway:
     """A running `submit pyspark-shell`, which ends when its standard input is closed."""
 
-    def __init__(self, flags: list[str]) -> None:
+    def __init__(self, flags: list[str], variables: dict[str, str]) -> None:
         arguments = [word for word in shlex.split(os.environ.get("PYSPARK_SUBMIT_ARGS", "")) if word != "pyspark-shell"]
         arguments += flags
         pipe = subprocess.PIPE
         # A session of its own: Ctrl-C is meant for Python.
         self.process = subprocess.Popen(
-            [_submit(), *arguments, "pyspark-shell"], stdin=pipe, stdout=pipe, stderr=pipe, start_new_session=True
+            [_submit(), *arguments, "pyspark-shell"],
+            stdin=pipe,
+            stdout=pipe,
+            stderr=pipe,
+            start_new_session=True,
+            env={**os.environ, **variables},
         )
         self.clients: weakref.WeakSet[Any] = weakref.WeakSet()
         self._said: collections.deque[str] = collections.deque(maxlen=LAST_LINES)
@@ -132,7 +143,8 @@ def _with_driver(begin: Any, reuses: bool) -> Any:
             if _gateway is not None and _gateway.has_ended():
                 _stop()
             if _gateway is None and not (reuses and _has_session()):
-                _start(_flags(remote or master, options))
+                with _settings_for_managers(options) as variables:
+                    _start(_flags(remote or master, options), variables)
             return begin(builder)
 
     return wrapper
@@ -150,9 +162,23 @@ def _flags(master: str | None, options: dict[str, Any]) -> list[str]:
     return [*flags, f"--jars={names}"] if names else flags
 
 
-def _start(flags: list[str]) -> None:
+@contextlib.contextmanager
+def _settings_for_managers(options: dict[str, Any]) -> Iterator[dict[str, str]]:
+    """Kubernetes and YARN need these before there is a session. Some are secrets, so a variable names their file."""
+    early = {key: str(value) for key, value in options.items() if key.startswith(FOR_MANAGERS)}
+    with contextlib.ExitStack() as stack:
+        variables = {}
+        # Local mode has to work without a temporary directory.
+        with contextlib.suppress(OSError):
+            file = stack.enter_context(tempfile.NamedTemporaryFile("w", prefix="firesteel-settings-"))
+            print(json.dumps(early), file=file, flush=True)
+            variables["FIRESTEEL_BUILDER_SETTINGS"] = file.name
+        yield variables
+
+
+def _start(flags: list[str], variables: dict[str, str]) -> None:
     global _gateway
-    _gateway = Gateway(flags)
+    _gateway = Gateway(flags, variables)
     try:
         _gateway.attach()
     except BaseException:

@@ -33,9 +33,15 @@ use std::sync::Arc;
 /// Our Python comes out of this program, so nothing has to be installed for it, and versions cannot differ.
 const PACKAGE: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/package.rs"));
 
+/// Every executor has this much beyond what the watch of Python's memory is told.
+const LEAST_OVERHEAD_MIB: u64 = 384;
+
 /// What an executor adds to the sessions of its tasks: the registry, and its Python processes.
 pub fn for_executor(launch: &ExecutorLaunch) -> (TaskSetup, Shelf) {
-    with_python(launch, Shelf::printed(&launch.scratch_dir), launch.memory_mib << 20)
+    // On Kubernetes and YARN, teams give Python its memory with `spark.executor.memoryOverhead`.
+    let container_mib = std::env::var("CONTAINER_MEMORY_MIB").ok().and_then(|mib| mib.parse::<u64>().ok());
+    let memory_mib = container_mib.unwrap_or(0).saturating_sub(LEAST_OVERHEAD_MIB).max(launch.memory_mib);
+    with_python(launch, Shelf::printed(&launch.scratch_dir), memory_mib << 20)
 }
 
 /// Here UDFs print straight to the user's standard error. As in Spark, the driver's memory does not bound theirs.
