@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 /// Far above any script written by hand or by a generator; a mistaken argument (a data file) is caught early.
 const MAX_SCRIPT_BYTES: u64 = 64 << 20;
 /// In the script's place, as in Spark: `python/firesteel/launcher.py` asks for a driver so.
-const GATEWAY: &str = "pyspark-shell";
+pub const GATEWAY: &str = "pyspark-shell";
 
 #[derive(Debug)]
 pub struct Application {
@@ -300,7 +300,7 @@ fn load(words: &[OsString], files: &[PathBuf]) -> Result<Application, Failure> {
 }
 
 /// Asked before opening: opening a FIFO would wait for its writer. `otherwise`: what it is not, if it is no file.
-fn look(path: &Path, resource: &str, otherwise: &str) -> Result<(), Failure> {
+pub fn look(path: &Path, resource: &str, otherwise: &str) -> Result<(), Failure> {
     let metadata = match std::fs::metadata(path) {
         Ok(metadata) => metadata,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Err(missing(path, resource)),
@@ -417,7 +417,7 @@ pub fn name_of(path: &Path) -> Result<String, Failure> {
     }
 }
 
-fn utf8(argument: &OsStr) -> Result<String, Failure> {
+pub fn utf8(argument: &OsStr) -> Result<String, Failure> {
     argument.to_str().map(str::to_owned).ok_or_else(|| {
         Failure::usage(format!("the argument {:?} is not UTF-8", argument.to_string_lossy()))
             .hint("put such bytes into a file and send that along with --files")

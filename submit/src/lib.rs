@@ -7,6 +7,7 @@ mod check;
 mod cli;
 mod commands;
 mod compare;
+mod containers;
 mod display;
 mod exit;
 mod file_uris;
@@ -21,21 +22,24 @@ mod own_command;
 mod progress;
 mod pyspark;
 mod refusal;
+mod remote_files;
 mod run;
 mod security;
 mod settings;
 mod shadow;
 mod spark_commands;
+mod store_files;
 mod user;
 
 use cli::{Cli, ColorWhen, Command, Common, ConfigCommand, Submission};
+use containers::Deployment;
 use exit::{Exit, Failure};
-use firesteel_common::ApplicationKind;
 use firesteel_common::settings::{DIALECT, MASTER, Property};
+use firesteel_common::{ApplicationKind, Program, PySpark};
 use master::Cluster;
 use one_command::Request;
 use security::Security;
-use settings::Sources;
+use settings::{Settings, Sources};
 use spark_commands::SparkCommand;
 use std::ffi::OsString;
 use std::path::Path;
@@ -48,6 +52,11 @@ const DEFAULTS_FILE: &str = ".firesteel/defaults.conf";
 pub fn main() -> ExitCode {
     let started = Instant::now();
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
+    if let [_, flag, role @ ..] = arguments.as_slice()
+        && flag == firesteel_managers::ENTRYPOINT
+    {
+        return containers::entrypoint::run(role, started).map_or_else(|failure| failed(&failure), code);
+    }
     let spark_command = arguments.first().and_then(|program| SparkCommand::called(program));
     if spark_command == Some(SparkCommand::Sql) {
         match spark_commands::sql_arguments(arguments.split_off(1)) {
@@ -144,7 +153,17 @@ fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
             let settings = settings::resolve(&common, &submission, &sources, ApplicationKind::Sql, "doctor")?;
             commands::check_store(&url, settings.spec.conf)
         }
+        Some(Command::History { directory, port, conf }) => {
+            submission.conf.extend(conf);
+            submission.spark_command = Some(SparkCommand::Submit);
+            let store = containers::store_of(&preliminary_settings(&common, &submission)?)?;
+            block_on(containers::event_log::show(store, &directory, port))
+        }
         Some(command) => {
+            submission.conf.extend(submission.foreign.kerberos_settings());
+            if let Some(deployment) = Deployment::of(&common, &mut submission)? {
+                return block_on(deployment.run_command(command));
+            }
             let sources = sources(&common, &submission)?;
             if submission.is_one_command && common.master.is_none() && sources.find(&MASTER).is_none() {
                 return commands::without_cluster(&command);
@@ -166,6 +185,20 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     shadow::check_place_of_flag(&submission)?;
     let mut ignored_flags = submission.foreign.check(submission.is_jar())?;
     submission.conf.extend(submission.foreign.kerberos_settings());
+
+    let mut deployment = Deployment::of(&common, &mut submission)?;
+    if let Some(deployment) = &mut deployment {
+        deployment.prepare(&mut submission)?;
+    }
+    if let Some(deployment) = deployment.take_if(|deployment| deployment.is_cluster_mode()) {
+        return block_on(deployment.run_in_cluster_mode(submission));
+    }
+    if submission.spark_command == Some(SparkCommand::Submit) {
+        submission.resolve_file_uris();
+    }
+    let store = |submission: &Submission| containers::store_of(&preliminary_settings(&common, submission)?);
+    let _downloads = remote_files::download(&mut submission, store)?;
+
     let mut application = application::of(&submission)?;
     if application.kind().uses_spark_connect() {
         follow_file_settings(&common, &mut submission)?;
@@ -187,6 +220,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     let is_for_spark = application.kind().uses_spark_connect() || submission.dialect.is_some();
     if is_for_spark
         && !submission.follows_spark()
+        && !submission.is_for_yarn
         && std::env::var("HADOOP_CONF_DIR").is_ok_and(|path| !path.is_empty())
     {
         exit::warn(
@@ -194,8 +228,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
             "spark-submit and spark-sql read it",
         );
     }
-    let is_attended = matches!(submission.spark_command, Some(SparkCommand::Sql | SparkCommand::PySpark));
-    if matches!(application.work, application::Work::Shell) || submission.python_shell || is_attended {
+    if matches!(application.work, application::Work::Shell) || submission.is_attended() {
         // A default of cluster mode is meant for scripts.
         submission.deploy_mode.get_or_insert(cli::DeployModeArg::Client);
     }
@@ -248,7 +281,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
             shadow.add_to(&mut settings.spec.conf)?;
         }
     }
-    if submission.is_one_command && local.is_none() {
+    if submission.is_one_command && local.is_none() && deployment.is_none() {
         if !settings.has_master() {
             return Err(Failure::usage("cluster mode needs a cluster").hint(one_command::FOR_A_CLUSTER));
         }
@@ -256,9 +289,34 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
             exit::note(&one_command::on_cluster(&settings.master()?.to_string(), settings.master_origin()));
         }
     }
+    let new_run = |settings, for_s3_warehouse, connection: run::Connection, application| run::Run {
+        settings,
+        for_s3_warehouse,
+        master: connection.master,
+        manager: connection.manager,
+        authorities: connection.authorities,
+        containers: connection.containers,
+        application,
+        shadow: shadow.clone(),
+        spark_command: submission.spark_command,
+        key,
+        verbose: common.verbose,
+        quiet: common.quiet,
+        started,
+    };
+    if let Some(deployment) = deployment {
+        // The keys go only to the application's own master, and its warehouse is known already.
+        let settings = for_s3_warehouse.unwrap_or(settings);
+        let new_run = |settings, connection| new_run(settings, None, connection, application);
+        return block_on(deployment.run_in_client_mode(settings, submission.dry_run, new_run));
+    }
+
     let (master, manager, authorities) = match local {
         Some(name) => (name, run::Manager::local(), None),
         None => {
+            if settings.container_manager().is_some() {
+                preliminary_settings(&common, &submission)?;
+            }
             let master = settings.master()?;
             let security = Security::load(settings.security_dir.as_deref(), &master)?;
             // What is printed beside the id of a detached application would be noise.
@@ -281,20 +339,8 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
 
     // Airflow fails a task for Kubernetes unless it reads this.
     let tells_exit_code = settings.instead_of == Some(settings::OtherManager::Kubernetes) && !settings.detach;
-    let run = run::Run {
-        settings,
-        for_s3_warehouse,
-        master,
-        manager,
-        authorities,
-        application,
-        shadow: shadow.clone(),
-        spark_command: submission.spark_command,
-        key,
-        verbose: common.verbose,
-        quiet: common.quiet,
-        started,
-    };
+    let connection = run::Connection { master, manager, authorities, containers: None };
+    let run = new_run(settings, for_s3_warehouse, connection, application);
     match submission.dry_run {
         true => block_on(run.dry_run()),
         false => {
@@ -309,6 +355,29 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
             outcome
         }
     }
+}
+
+/// The settings before any file is read, as a PySpark script would have them. They say where the files are.
+fn preliminary_settings(common: &Common, submission: &Submission) -> Result<Settings, Failure> {
+    let mut submission = submission.clone();
+    if submission.is_attended() || submission.shell {
+        submission.deploy_mode.get_or_insert(cli::DeployModeArg::Client);
+    }
+    if submission.is_jar() {
+        submission.conf.extend(submission.foreign.jvm_settings());
+    }
+
+    let pyspark = Some(PySpark::default());
+    let script = Program { name: "script".to_owned(), arguments: Vec::new(), files: Vec::new(), pyspark };
+    let main = submission.words.first().map_or("sql".into(), |word| word.to_string_lossy());
+    let resource = main.split('?').next().unwrap_or_default();
+    settings::resolve(
+        common,
+        &submission,
+        &written_sources(common, &submission)?,
+        ApplicationKind::Program(script),
+        resource,
+    )
 }
 
 /// What is sent along has to be known before the other settings.
@@ -374,9 +443,14 @@ fn written_sources(common: &Common, submission: &Submission) -> Result<Sources, 
     let of_spark =
         |name: &str| variable(name).filter(|value| !value.is_empty() && submission.follows_spark());
     let spark_directory = of_spark("SPARK_CONF_DIR").or_else(|| Some(of_spark("SPARK_HOME")? + "/conf"));
-    let sites = [of_spark("HADOOP_CONF_DIR"), spark_directory.clone()]
+    let of_yarn = |name: &str| variable(name).filter(|value| !value.is_empty() && submission.is_for_yarn);
+    let hadoop_directory = of_spark("HADOOP_CONF_DIR").or_else(|| of_yarn("HADOOP_CONF_DIR"));
+    // As in Spark, the submitter's files count in a container of YARN, not the node's.
+    let is_on_node = submission.container.as_ref().is_some_and(|container| container.is_on_yarn());
+    let sites = [of_yarn("YARN_CONF_DIR"), hadoop_directory, spark_directory.clone()]
         .into_iter()
         .flatten()
+        .filter(|_| !is_on_node)
         .flat_map(|directory| {
             ["core-site.xml", "hdfs-site.xml", "hive-site.xml"].map(|name| Path::new(&directory).join(name))
         })

@@ -117,6 +117,8 @@ pub struct Reporter {
     tracker: Tracker,
     started: Instant,
     last: Option<ApplicationStatus>,
+    /// Said in place of the master's reason why executors are missing.
+    waiting: Option<String>,
 }
 
 impl Reporter {
@@ -134,7 +136,12 @@ impl Reporter {
         } else {
             Sink::Lines
         };
-        Self { sink, tracker: Tracker::default(), started, last: None }
+        Self { sink, tracker: Tracker::default(), started, last: None, waiting: None }
+    }
+
+    /// An application's own master knows only that it has no workers, and would advise to start some.
+    pub fn explain_waiting(&mut self, reason: String) {
+        self.waiting = Some(reason);
     }
 
     /// For an [`Output`] that may write to the same terminal.
@@ -166,6 +173,11 @@ impl Reporter {
     }
 
     pub fn update(&mut self, status: &ApplicationStatus) {
+        let reason =
+            self.waiting.clone().filter(|_| !progress::is_final(status) && !status.message.is_empty());
+        let explained = reason.map(|message| ApplicationStatus { message, ..status.clone() });
+        let status = explained.as_ref().unwrap_or(status);
+
         let lines = self.tracker.update(status);
         for line in lines.iter().filter(|line| line.keep || !self.is_live()) {
             self.note(&line.text);

@@ -44,7 +44,7 @@ impl Security {
         ClientTls::new(&roots, None, WORKERS_NAME).ok()
     }
 
-    fn read(dir: &Path) -> Result<Self, Failure> {
+    pub fn read(dir: &Path) -> Result<Self, Failure> {
         let user = UserSecurity::load(dir).map_err(Failure::usage)?;
         Ok(Self {
             credentials: Credentials { tls: Some(user.to_masters), token: Some(user.token) },

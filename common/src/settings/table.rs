@@ -37,13 +37,13 @@ table! {
     submission {
         MASTER: String = Type { words: "a URL", example: "firesteel://HOST:7077", ..TEXT },
             "firesteel.master", "--master", "FIRESTEEL_MASTER", "",
-            "Master URL: firesteel://HOST:PORT[,HOST:PORT…], or local[N] to run without a cluster";
+            "Master URL: firesteel://HOST:PORT[,HOST:PORT…], yarn, k8s://HOST:PORT, or local[N] to run without a cluster";
         YARN_MASTER: String = Type { words: "a URL", example: "firesteel://HOST:7077", ..TEXT },
             "firesteel.yarn.master", "", "FIRESTEEL_YARN_MASTER", "",
-            "The cluster that runs what is submitted with --master yarn";
+            "A standing cluster that runs what is submitted with --master yarn, in place of YARN";
         KUBERNETES_MASTER: String = Type { words: "a URL", example: "firesteel://HOST:7077", ..TEXT },
             "firesteel.kubernetes.master", "", "FIRESTEEL_KUBERNETES_MASTER", "",
-            "The cluster that runs what is submitted with --master k8s://…";
+            "A standing cluster that runs what is submitted with --master k8s://…, in place of Kubernetes";
         SECURITY_DIR: String = Type { words: "a directory, or none", example: "none", ..TEXT },
             "firesteel.security.dir", "--security-dir", "FIRESTEEL_SECURITY_DIR",
             "~/.config/firesteel/security",

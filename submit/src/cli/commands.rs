@@ -195,6 +195,17 @@ pub enum Command {
         #[arg(short, long, value_name = "KEY=VALUE", requires = "url")]
         conf: Vec<String>,
     },
+    /// Show the event logs of applications that have run on Kubernetes or YARN, in a web UI on this machine
+    History {
+        /// Their spark.eventLog.dir: a path, or a URL such as s3a://BUCKET/PATH or hdfs:///PATH
+        directory: String,
+        /// The port of the web UI, on 127.0.0.1; 0 takes any free one
+        #[arg(long, default_value_t = 18080)]
+        port: u16,
+        /// A setting for that store, as a submission would have it
+        #[arg(short, long, value_name = "KEY=VALUE")]
+        conf: Vec<String>,
+    },
     /// The settings that there are, and those that a submission would have
     Config {
         #[command(subcommand)]
@@ -350,6 +361,7 @@ impl Command {
             Self::Queues { .. } => "queues",
             Self::Ui { .. } => "ui",
             Self::Doctor { .. } => "doctor",
+            Self::History { .. } => "history",
             Self::Config { .. } => "config",
             Self::Completion { .. } => "completion",
             Self::Man => "man",

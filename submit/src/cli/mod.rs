@@ -13,12 +13,11 @@ pub use submission::{DeployModeArg, OwnModule, ResultFormat, Submission};
 pub use syncs::{SourceCommand, SyncCommand};
 
 use crate::commands::spark::application_id;
-use crate::file_uris;
 use crate::spark_commands::SparkCommand;
 use clap::parser::ValueSource;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, ValueEnum};
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 const EXIT_CODES: &str = "\
 Exit codes: 0 success, 1 application failed, 2 usage, 3 master unreachable or unauthorised, 4 unschedulable, 5 killed, \
@@ -38,7 +37,7 @@ submit's: 128 and the number of a signal that ended it. Where that is one of the
     name = "submit",
     version,
     after_help = EXIT_CODES,
-    override_usage = "submit [OPTIONS] SCRIPT.sql\n       submit [OPTIONS] -e \"SELECT …\" | - (standard input) | sql (a shell)\n       submit [OPTIONS] SCRIPT.py [ARGS]… | shell (PySpark's)\n       submit [OPTIONS] PROGRAM [ARGS]…\n       submit [OPTIONS] list | status ID | why ID | logs ID | result ID | wait ID… | kill ID… | hold ID… | resume ID…\n       submit [OPTIONS] usage | prices | queues | standing | workers | masters | ui [ID]\n       submit [OPTIONS] doctor | config list | config show | completion SHELL | man | spark-commands",
+    override_usage = "submit [OPTIONS] SCRIPT.sql\n       submit [OPTIONS] -e \"SELECT …\" | - (standard input) | sql (a shell)\n       submit [OPTIONS] SCRIPT.py [ARGS]… | shell (PySpark's)\n       submit [OPTIONS] PROGRAM [ARGS]…\n       submit [OPTIONS] list | status ID | why ID | logs ID | result ID | wait ID… | kill ID… | hold ID… | resume ID…\n       submit [OPTIONS] usage | prices | queues | standing | workers | masters | ui [ID] | history DIR\n       submit [OPTIONS] doctor | config list | config show | completion SHELL | man | spark-commands",
     subcommand_help_heading = "Commands",
     disable_help_subcommand = true,
     args_override_self = true,
@@ -56,7 +55,7 @@ pub struct Cli {
 /// What every command takes.
 #[derive(Debug, Clone, Args)]
 pub struct Common {
-    /// Master URL: firesteel://HOST:PORT[,HOST:PORT…], or local[N] to run without a cluster [env: FIRESTEEL_MASTER]
+    /// Master URL: firesteel://HOST:PORT[,HOST:PORT…], yarn, k8s://HOST:PORT, or local[N] to run without a cluster [env: FIRESTEEL_MASTER]
     #[arg(long, global = true, value_name = "URL")]
     pub master: Option<String>,
     /// key=value (or key value) lines with settings
@@ -164,17 +163,7 @@ pub fn as_spark_command(mut cli: Cli, command: SparkCommand) -> Cli {
     match command {
         SparkCommand::Sql => submission.shell = submission.words.is_empty() && submission.execute.is_none(),
         SparkCommand::PySpark => submission.python_shell = true,
-        SparkCommand::Submit => {
-            if let Some(main) = submission.words.first_mut() {
-                *main = file_uris::resolved(Path::new(main), Path::exists).into();
-            }
-            for file in submission.files.iter_mut().chain(&mut submission.py_files) {
-                *file = file_uris::resolved(file, Path::is_file);
-            }
-            for archive in &mut submission.archives {
-                *archive = file_uris::resolved(Path::new(archive), Path::is_file).display().to_string();
-            }
-        }
+        SparkCommand::Submit => {}
     }
     cli.command = match cli.command {
         Some(Command::Status { id, .. }) => Some(Command::DriverStatus { id }),

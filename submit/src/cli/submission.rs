@@ -1,6 +1,7 @@
 //! What only a submission takes. The settings that have flags of their own are described where every setting is.
 
 use super::values::{parse_duration, parse_key, parse_start};
+use crate::containers::DriverContainer;
 use crate::exit::Failure;
 use crate::file_uris;
 use crate::spark_commands::SparkCommand;
@@ -62,6 +63,12 @@ pub struct Submission {
     /// Whether it was started as `firesteel`.
     #[arg(skip)]
     pub is_one_command: bool,
+    /// Whether it is submitted to a real YARN, which needs Hadoop's files of settings under any name of the program.
+    #[arg(skip)]
+    pub is_for_yarn: bool,
+    /// Set where this is the driver of an application in cluster mode on Kubernetes or YARN.
+    #[arg(skip)]
+    pub container: Option<DriverContainer>,
 
     /// Files that are sent along with a program or a PySpark script and lie in its working directory; may be repeated
     #[arg(long, value_name = "FILE,…", value_delimiter = ',')]
@@ -152,6 +159,42 @@ impl Submission {
     /// Whether it reads Spark's and Hadoop's files of settings, and needs no master.
     pub fn follows_spark(&self) -> bool {
         self.spark_command.is_some() || self.is_one_command
+    }
+
+    /// Gives the script and each entry of `--files`, `--py-files` and `--archives` to `replace`, which may return another.
+    pub fn map_files(&mut self, mut replace: impl FnMut(&str) -> Option<String>) {
+        let main = self.words.first_mut().into_iter();
+        for entry in
+            main.chain(self.files.iter_mut().chain(&mut self.py_files).map(PathBuf::as_mut_os_string))
+        {
+            if let Some(other) = entry.to_str().and_then(&mut replace) {
+                *entry = other.into();
+            }
+        }
+        for entry in &mut self.archives {
+            if let Some(other) = replace(entry) {
+                *entry = other;
+            }
+        }
+    }
+
+    /// Spark's `file:` and `local:` before the paths of files that this machine has.
+    pub fn resolve_file_uris(&mut self) {
+        if let Some(main) = self.words.first_mut() {
+            *main = file_uris::resolved(Path::new(main), Path::exists).into();
+        }
+        for file in self.files.iter_mut().chain(&mut self.py_files) {
+            *file = file_uris::resolved(file, Path::is_file);
+        }
+        for archive in &mut self.archives {
+            *archive = file_uris::resolved(Path::new(archive), Path::is_file).display().to_string();
+        }
+    }
+
+    /// Whether it is PySpark's shell, a Python's own driver or `spark-sql`, which have no cluster mode.
+    pub fn is_attended(&self) -> bool {
+        let is_sparks = matches!(self.spark_command, Some(SparkCommand::Sql | SparkCommand::PySpark));
+        is_sparks || self.python_shell || self.words == [crate::application::GATEWAY]
     }
 
     pub fn is_jar(&self) -> bool {
@@ -246,6 +289,18 @@ impl ForeignFlags {
     pub fn default_jars(&mut self, jars: &str, conf: &[String]) {
         if !conf.iter().any(|pair| pair.starts_with("spark.jars=")) {
             self.jars.get_or_insert_with(|| jars.into());
+        }
+    }
+
+    /// The entries of `--jars`.
+    pub fn jars(&self) -> Vec<String> {
+        let list = self.jars.as_deref().unwrap_or_default().to_string_lossy();
+        list.split(',').map(str::trim).filter(|jar| !jar.is_empty()).map(str::to_owned).collect()
+    }
+
+    pub fn set_jars(&mut self, jars: Vec<String>) {
+        if !jars.is_empty() {
+            self.jars = Some(jars.join(",").into());
         }
     }
 

@@ -68,7 +68,7 @@ pub fn check_store(url: &str, mut conf: BTreeMap<String, String>) -> Result<Exit
             Failure::usage("the address has a password or a signature").hint("give the login as settings")
         );
     }
-    kerberos::log_in(&mut conf, false)?;
+    kerberos::log_in(&mut conf, kerberos::Tokens::None)?;
     add_aws(&mut conf, Use::Possible, false);
 
     let failed = |why: &str| {

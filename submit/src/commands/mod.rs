@@ -84,6 +84,7 @@ pub async fn run(command: Command, url: MasterUrl, security: Security, quiet: bo
         // They need no cluster, or more than it.
         Command::Source { .. }
         | Command::Sync { .. }
+        | Command::History { .. }
         | Command::Config { .. }
         | Command::Completion { .. }
         | Command::Man

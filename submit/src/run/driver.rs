@@ -76,6 +76,13 @@ impl Driver {
                 })?,
             }
         }
+        if run.driver_container().is_some() {
+            // As in Spark's containers, a script finds its files where it starts. What the image has there stays.
+            for file in &program.files {
+                let name = program.unpacked_as(file).unwrap_or(&file.name);
+                let _ = std::os::unix::fs::symlink(scratch.path().join(name), name);
+            }
+        }
         let launch = ProgramLaunch {
             application: application_id(&submitted.application_id)?,
             master: run.master.clone(),
@@ -93,8 +100,11 @@ impl Driver {
                 program,
                 run.application.path.clone(),
             );
-            let launch =
+            let mut launch =
                 firesteel_common::PythonLaunch { is_gateway: run.application.is_gateway(), ..launch };
+            if run.driver_container().is_some() {
+                launch.submitted.insert("spark.submit.deployMode".to_owned(), "cluster".to_owned());
+            }
             return Self::spawn_python(run, &launch, scratch);
         }
         // Unlike a pipe it takes a document of any size, also if the program never reads it.
@@ -283,7 +293,7 @@ fn scratch(run: &Run) -> Result<Scratch, Failure> {
     let in_shadow =
         run.shadow.as_ref().map(|shadow| Scratch::create_in(&shadow.directory.scratch().join("driver")));
     in_shadow
-        .unwrap_or_else(Scratch::create)
+        .unwrap_or_else(|| Scratch::create_for(run.driver_container()))
         .map_err(|error| local("cannot create a directory for the driver", &error))
 }
 

@@ -1,8 +1,9 @@
 //! Questions to the engine, which has the libraries for Kerberos and the clouds.
 
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::collections::BTreeMap;
 use std::error::Error;
+use std::io::BufWriter;
 use std::process::{Command, Stdio};
 
 pub struct Answer<T> {
@@ -14,7 +15,7 @@ pub struct Answer<T> {
 /// The settings may have secrets, so they go through a pipe.
 pub fn ask<T: DeserializeOwned>(
     arguments: &[&str],
-    conf: &BTreeMap<String, String>,
+    request: &impl Serialize,
 ) -> Result<Answer<T>, Box<dyn Error>> {
     let engine = super::driver::engine().map_err(|_| "this needs firesteel-engine beside submit")?;
     let mut command = Command::new(engine);
@@ -25,7 +26,7 @@ pub fn ask<T: DeserializeOwned>(
         .stderr(Stdio::piped())
         .spawn()?;
     if let Some(input) = child.stdin.take() {
-        serde_json::to_writer(input, conf)?;
+        serde_json::to_writer(BufWriter::new(input), request)?;
     }
 
     let output = child.wait_with_output()?;

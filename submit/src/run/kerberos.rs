@@ -8,15 +8,30 @@ use std::collections::BTreeMap;
 
 type Conf = BTreeMap<String, String>;
 
-/// Adds the principal's name, and for a cluster its delegation tokens. A script that uses no such server runs without them.
-pub fn log_in(conf: &mut Conf, is_for_cluster: bool) -> Result<(), Failure> {
+/// Which delegation tokens are fetched.
+#[derive(Debug, Clone, Copy)]
+pub enum Tokens<'a> {
+    /// In local mode the engine has the ticket itself.
+    None,
+    /// For a cluster, unless the application has a keytab.
+    ForUser,
+    /// YARN's nodes need them even beside a keytab, and this principal renews them.
+    ForRenewer(&'a str),
+}
+
+/// Adds the principal's name and its delegation tokens. A script that uses no such server runs without them.
+pub fn log_in(conf: &mut Conf, tokens: Tokens<'_>) -> Result<(), Failure> {
     if !hadoop::hdfs_needs_kerberos(conf) && !hadoop::metastore_needs_kerberos(conf) {
         return Ok(());
     }
 
     let has_keytab = add_keytab(conf)?;
-    let arguments = ["kerberos-login", "--tokens"];
-    let complaints = match ask::<Conf>(&arguments[..1 + usize::from(is_for_cluster && !has_keytab)], conf) {
+    let arguments = match tokens {
+        Tokens::ForUser if !has_keytab => vec!["kerberos-login", "--tokens"],
+        Tokens::ForRenewer(renewer) => vec!["kerberos-login", "--tokens", "--renewer", renewer],
+        _ => vec!["kerberos-login"],
+    };
+    let complaints = match ask::<Conf>(&arguments, conf) {
         Ok(answer) => {
             conf.extend(answer.value.unwrap_or_default());
             answer.complaints
@@ -33,17 +48,20 @@ pub fn log_in(conf: &mut Conf, is_for_cluster: bool) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns whether the settings name one.
-fn add_keytab(conf: &mut Conf) -> Result<bool, Failure> {
+pub fn keytab_path(setting: &str) -> &str {
+    setting.strip_prefix("file://").or(setting.strip_prefix("local://")).unwrap_or(setting)
+}
+
+/// Returns whether the settings name one, or have one already.
+pub fn add_keytab(conf: &mut Conf) -> Result<bool, Failure> {
     let setting =
         |name: &str| ["kerberos", "yarn"].iter().find_map(|part| conf.get(&format!("spark.{part}.{name}")));
-    let Some(path) = setting("keytab") else { return Ok(false) };
+    let Some(path) = setting("keytab") else { return Ok(conf.contains_key(keytab::KEYTAB)) };
     let principal = setting("principal")
         .ok_or_else(|| Failure::usage("a keytab needs its principal").hint("give --principal NAME@REALM"))?;
 
     let unusable = |why: String| Failure::usage(format!("the keytab {path} cannot be used: {why}"));
-    let content = std::fs::read(path.strip_prefix("file://").unwrap_or(path))
-        .map_err(|error| unusable(error.to_string()))?;
+    let content = std::fs::read(keytab_path(path)).map_err(|error| unusable(error.to_string()))?;
     let own =
         keytab::of_principal(&content, principal.trim()).map_err(|error| unusable(error.to_string()))?;
     conf.insert(keytab::KEYTAB.to_owned(), BASE64_STANDARD.encode(own));

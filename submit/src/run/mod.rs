@@ -18,12 +18,13 @@ pub use driver::engine;
 pub use scratch::Scratch;
 
 use crate::application::Application;
+use crate::containers::DriverContainer;
 use crate::display;
 use crate::exit::{Exit, Failure};
 use crate::keys;
 use crate::master::{Cluster, RequestError, Sight, client as client_of};
 use crate::output::Reporter;
-use crate::settings::Settings;
+use crate::settings::{OtherManager, Settings};
 use crate::shadow::ShadowRun;
 use crate::spark_commands::SparkCommand;
 use crate::user;
@@ -54,6 +55,7 @@ pub struct Run {
     pub manager: Manager,
     /// Of a cluster with security.
     pub authorities: Option<Authorities>,
+    pub containers: Option<Containers>,
     pub application: Application,
     pub shadow: Option<Rc<ShadowRun>>,
     pub spark_command: Option<SparkCommand>,
@@ -63,6 +65,21 @@ pub struct Run {
     pub quiet: bool,
     /// When the command was given.
     pub started: Instant,
+}
+
+/// Where an application is submitted. The fields are those of [`Run`].
+pub struct Connection {
+    pub master: String,
+    pub manager: Manager,
+    pub authorities: Option<Authorities>,
+    pub containers: Option<Containers>,
+}
+
+/// The master is the application's own, on Kubernetes or YARN.
+pub struct Containers {
+    pub manager: OtherManager,
+    /// In cluster mode.
+    pub driver: Option<DriverContainer>,
 }
 
 /// Who keeps the application's state.
@@ -78,6 +95,10 @@ impl Manager {
 }
 
 impl Run {
+    fn driver_container(&self) -> Option<&DriverContainer> {
+        self.containers.as_ref()?.driver.as_ref()
+    }
+
     /// For what local mode does not have.
     fn cluster(&self, what: &str) -> Result<&Cluster, Failure> {
         match &self.manager {
@@ -212,9 +233,9 @@ impl Run {
     /// Runs it to its end, or to the point where `submit` has nothing more to do.
     pub async fn run(mut self) -> Result<Exit, Failure> {
         self.complete().await?;
-        // In local mode the engine has the ticket itself.
         let is_for_cluster = matches!(self.manager, Manager::Cluster(_));
-        kerberos::log_in(&mut self.settings.spec.conf, is_for_cluster)?;
+        let tokens = if is_for_cluster { kerberos::Tokens::ForUser } else { kerberos::Tokens::None };
+        kerberos::log_in(&mut self.settings.spec.conf, tokens)?;
         self.add_cloud_logins(is_for_cluster).await;
         let is_standing = self.settings.every.is_some() || self.settings.always;
         if is_standing && self.settings.spec.conf.contains_key(firesteel_common::hadoop::DELEGATION_TOKENS) {
@@ -231,6 +252,9 @@ impl Run {
             live,
             self.started,
         );
+        if let Some(containers) = &self.containers {
+            reporter.explain_waiting(format!("waiting for {} to start executors", containers.manager.name()));
+        }
         self.preamble(&reporter);
         if is_standing {
             return submission::stand(&self).await;
@@ -321,7 +345,7 @@ impl Run {
 }
 
 /// Unreachable masters do not hold up the exit.
-async fn kill_on(cluster: &Cluster, id: &str, is_timeout: bool) -> Result<(), Failure> {
+pub async fn kill_on(cluster: &Cluster, id: &str, is_timeout: bool) -> Result<(), Failure> {
     // Longer than an election.
     const PATIENCE: Duration = Duration::from_secs(5);
     let request = KillApplicationRequest { application_id: id.to_owned(), user: user::name(), is_timeout };
@@ -407,7 +431,7 @@ fn report_sight(sight: Sight, reporter: &mut Reporter) -> Result<Option<Box<Appl
 }
 
 /// The signals by which people and systems ask `submit` to go.
-struct Interrupts {
+pub struct Interrupts {
     /// Ctrl-C is meant for a shell that has the terminal.
     ignores_interrupt: bool,
     interrupt: Signal,
@@ -416,7 +440,7 @@ struct Interrupts {
 }
 
 impl Interrupts {
-    fn new() -> Result<Self, Failure> {
+    pub fn new() -> Result<Self, Failure> {
         let listen = |kind| {
             signal(kind).map_err(|error| {
                 Failure::new(Exit::ApplicationFailed, format!("cannot listen for signals: {error}"))
@@ -430,7 +454,7 @@ impl Interrupts {
         })
     }
 
-    async fn recv(&mut self) {
+    pub async fn recv(&mut self) {
         tokio::select! {
             _ = self.interrupt.recv(), if !self.ignores_interrupt => {}
             _ = self.terminate.recv() => {}

@@ -1,6 +1,7 @@
 //! The private directory of a client-mode driver. Removed at the end; what a killed `submit` left behind is removed by
 //! the next one.
 
+use crate::containers::DriverContainer;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{DirBuilder, File};
 use std::io;
@@ -18,8 +19,18 @@ pub struct Scratch {
 impl Scratch {
     /// Creates it under `TMPDIR`, for this user alone.
     pub fn create() -> io::Result<Self> {
+        Self::create_below(None)
+    }
+
+    /// In a driver's container it is on the space that the manager has given it.
+    pub fn create_for(container: Option<&DriverContainer>) -> io::Result<Self> {
+        Self::create_below(container.map(|container| container.scratch.as_path()))
+    }
+
+    pub fn create_below(directory: Option<&Path>) -> io::Result<Self> {
         let uid = rustix::process::getuid().as_raw();
-        Self::create_in(&std::env::temp_dir().join(format!("firesteel-submit-{uid}")))
+        let directory = directory.map_or_else(std::env::temp_dir, Path::to_owned);
+        Self::create_in(&directory.join(format!("firesteel-submit-{uid}")))
     }
 
     pub fn create_in(base: &Path) -> io::Result<Self> {

@@ -71,34 +71,38 @@ fn parse(
     }
 }
 
-/// Those that are followed or refused, under Spark's names, with `${other.setting}` and `${env.NAME:-default}` replaced.
+/// Those that are followed or refused, under Spark's names.
 pub fn effective(all: &[Property], variable: impl Fn(&str) -> Option<String>) -> Vec<Property> {
-    let look_up = |name: &str| match name.strip_prefix("env.").map(|name| name.split_once(":-").ok_or(name)) {
-        Some(Ok((name, default))) => {
-            variable(name).filter(|value| !value.is_empty()).or_else(|| Some(default.to_owned()))
-        }
-        Some(Err(name)) => variable(name),
-        None if name == hadoop::USER => variable("USER"),
-        None => all.iter().rfind(|other| other.key == name).map(|other| other.value.clone()),
-    };
-    let replace_first = |value: &String| {
+    expanded(all, variable)
+        .filter(|own| hadoop::has_effect(&own.key) || hadoop::is_for_hdfs(&own.key))
+        .map(|own| Property { key: format!("spark.hadoop.{}", own.key), ..own })
+        .collect()
+}
+
+/// With `${other.setting}` and `${env.NAME:-default}` replaced.
+pub fn expanded(
+    all: &[Property],
+    variable: impl Fn(&str) -> Option<String>,
+) -> impl Iterator<Item = Property> {
+    let look_up =
+        move |name: &str| match name.strip_prefix("env.").map(|name| name.split_once(":-").ok_or(name)) {
+            Some(Ok((name, default))) => {
+                variable(name).filter(|value| !value.is_empty()).or_else(|| Some(default.to_owned()))
+            }
+            Some(Err(name)) => variable(name),
+            None if name == hadoop::USER => variable("USER"),
+            None => all.iter().rfind(|other| other.key == name).map(|other| other.value.clone()),
+        };
+    let replace_first = move |value: &String| {
         let (before, rest) = value.split_once("${")?;
         let (name, after) = rest.split_once('}')?;
         Some(format!("{before}{}{after}", look_up(name)?))
     };
 
-    let expanded = |own: &Property| Property {
-        key: format!("spark.hadoop.{}", own.key),
-        value: std::iter::successors(Some(own.value.clone()), replace_first)
-            .take(NESTING_MAX)
-            .last()
-            .unwrap_or_default(),
-        origin: own.origin.clone(),
-    };
-    all.iter()
-        .filter(|own| hadoop::has_effect(&own.key) || hadoop::is_for_hdfs(&own.key))
-        .map(expanded)
-        .collect()
+    all.iter().map(move |own| {
+        let values = std::iter::successors(Some(own.value.clone()), &replace_first).take(NESTING_MAX);
+        Property { value: values.last().unwrap_or_default(), ..own.clone() }
+    })
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! `--master yarn` and `k8s://…` in existing scripts. They stand for the cluster that the operator has named.
+//! `--master yarn` and `k8s://…`. They stand for a standing cluster if the operator has named one, and otherwise for [`crate::containers`].
 
 use crate::exit::Failure;
 use firesteel_common::settings::{KUBERNETES_MASTER, Setting, YARN_MASTER};
@@ -40,13 +40,17 @@ impl OtherManager {
         }
     }
 
-    pub fn not_named(self) -> Failure {
+    pub fn needs_standing_cluster(self, what: &str) -> Failure {
         let about = &self.setting().about;
-        Failure::usage(format!("Firesteel does not submit to {}, and no cluster is named in its place", self.name())).hint(format!(
-            "put `{} firesteel://HOST:7077` into ~/.firesteel/defaults.conf or spark-defaults.conf, or set {}", about.name, about.variable))
+        let message =
+            format!("{what} needs a standing cluster, and on {} each application has its own", self.name());
+        Failure::usage(message).hint(format!(
+            "put `{} firesteel://HOST:7077` into ~/.firesteel/defaults.conf or spark-defaults.conf, or set {}",
+            about.name, about.variable
+        ))
     }
 
-    /// Settings of that manager, which have no effect here.
+    /// Settings of that manager, which have no effect on a standing cluster.
     pub fn ignores(self, key: &str) -> bool {
         key.starts_with(if self == Self::Yarn { "spark.yarn." } else { "spark.kubernetes." })
             && key != self.wait_setting()

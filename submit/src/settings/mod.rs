@@ -23,6 +23,7 @@ use firesteel_common::local::LocalMaster;
 use firesteel_common::settings::{self, Property};
 use firesteel_common::submission::{Resolved, Submission as Wanted};
 use firesteel_common::{ApplicationKind, ApplicationSpec, DeployMode, MasterUrl, MemorySize, OutputFormat};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Everything a submission needs to know apart from the application itself.
@@ -47,11 +48,19 @@ pub struct Settings {
     pub report: Vec<Property>,
     /// Each setting that travels to the driver.
     pub travelling: Vec<Property>,
+    /// Every setting, under the name by which it was given.
+    pub said: BTreeMap<String, String>,
 }
 
 impl Settings {
     pub fn master(&self) -> Result<MasterUrl, Failure> {
         url(self.master.as_deref())
+    }
+
+    /// Kubernetes or YARN with the master's URL, unless a standing cluster takes its place.
+    pub fn container_manager(&self) -> Option<(OtherManager, String)> {
+        let master = self.master.clone()?;
+        Some((OtherManager::of(&master)?, master))
     }
 
     pub fn has_master(&self) -> bool {
@@ -97,8 +106,8 @@ fn url(text: Option<&str>) -> Result<MasterUrl, Failure> {
         Some(url) if LocalMaster::parse(url) != Ok(None) => {
             Err(Failure::usage(format!("this needs a cluster, and the master is {url}")).hint("use --master firesteel://HOST:7077"))
         }
-        Some(url) if let Some(manager) = OtherManager::of(url) => Err(manager.not_named()),
-Some(url) => url.parse().map_err(Failure::usage),
+        Some(url) if let Some(manager) = OtherManager::of(url) => Err(manager.needs_standing_cluster("this")),
+        Some(url) => url.parse().map_err(Failure::usage),
         None => Err(Failure::usage("no master given")
             .hint("use --master firesteel://HOST:7077 or set FIRESTEEL_MASTER; start-master.sh starts a master and prints its URL. --master local runs a script without a cluster")),
     }
@@ -178,6 +187,7 @@ pub fn resolve(
         ignored,
         report: decided,
         travelling,
+        said: layers.into_iter().rev().flatten().map(|said| (said.key, said.value)).collect(),
     })
 }
 
