@@ -6,20 +6,12 @@ import daemons
 import pytest
 from cluster import Cluster
 
-IS_LONG = bool(os.environ.get("FIRESTEEL_TEST_LONG"))
-
 
 def pytest_configure(config):
     # Anywhere else, the cluster would change the host's mounts and network.
     if not os.environ.get("FIRESTEEL_TEST_IN_NAMESPACES"):
         raise pytest.UsageError("these tests run only through tests/kubernetes/run.py")
-    config.addinivalue_line("markers", "long: only in scripts/test.sh --long")
-
-
-def pytest_collection_modifyitems(config, items):
-    if not IS_LONG:
-        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("long")])
-        items[:] = [item for item in items if not item.get_closest_marker("long")]
+    config.pluginmanager.import_plugin("choice")
 
 
 @pytest.hookimpl(wrapper=True)

@@ -31,11 +31,15 @@ pub fn assert_passes(command: &mut Command, test_file: &str, share: Share) -> Te
         command.args(["-k", &name]);
     }
 
-    // The output is the test's own, so it names the running case when the test is out of time.
+    assert_succeeds(command, test_file);
+    directory
+}
+
+/// Runs pytest. Its output is the test's own, so that names the running case when the test is out of time.
+pub fn assert_succeeds(command: &mut Command, test_file: &str) {
     let status = command.status().expect("it runs");
     match (chosen_case(), status.code()) {
         (Some(name), Some(NO_TESTS_COLLECTED)) => not_tested(&format!("no case is named like {name}")),
         _ => assert!(status.success(), "{test_file}: {status}; scripts/test.sh --case NAME runs one case"),
     }
-    directory
 }

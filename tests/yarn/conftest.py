@@ -1,21 +1,17 @@
 """The cluster that the cases share. README.md describes it."""
 
-import os
+import sys
+from pathlib import Path
 
 import pytest
 from bed import FINAL_STATES, yarn_cluster
 
-IS_LONG = bool(os.environ.get("FIRESTEEL_TEST_LONG"))
+# The jobs, and how cases are chosen, are the same on both managers.
+sys.path.append(str(Path(__file__).resolve().parents[1] / "kubernetes"))
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "long: only in scripts/test.sh --long")
-
-
-def pytest_collection_modifyitems(config, items):
-    if not IS_LONG:
-        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("long")])
-        items[:] = [item for item in items if not item.get_closest_marker("long")]
+    config.pluginmanager.import_plugin("choice")
 
 
 @pytest.fixture(scope="session")

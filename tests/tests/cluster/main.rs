@@ -40,6 +40,7 @@ mod judge;
 mod kafka;
 mod lake_faults;
 mod local_mode;
+mod managers;
 mod many_files;
 mod masters;
 mod ml;

@@ -3,7 +3,7 @@
 use firesteel_tests::cluster::{Cluster, Started, binary};
 use firesteel_tests::databases::{Database, Kind};
 use firesteel_tests::pyspark::{file, submit, with_workers};
-use firesteel_tests::{procs, rounds};
+use firesteel_tests::{Share, procs, rounds};
 use rustix::process::Signal;
 use std::io::{BufRead, BufReader, Write};
 use std::process::Stdio;
@@ -19,8 +19,10 @@ fn a_sync_starts_at_the_latest_change_and_survives_kills() {
 }
 
 #[test]
-fn changes_that_the_log_lacks_are_copied() {
-    assert_checks_pass(&["altered", "restored_while_idle"]);
+fn changed_keys_are_followed_and_what_the_log_lacks_is_copied() {
+    for checks in Share::half().take(["rekeyed", "altered restored_while_idle"]) {
+        assert_checks_pass(&Vec::from_iter(checks.split(' ')));
+    }
 }
 
 #[test]
@@ -31,11 +33,6 @@ fn tables_share_a_slot_and_are_widened_and_verified() {
 #[test]
 fn a_sync_tells_what_the_log_lacks_and_runs() {
     assert_checks_pass(&["warned"]);
-}
-
-#[test]
-fn a_sync_follows_changed_keys() {
-    assert_checks_pass(&["rekeyed"]);
 }
 
 fn assert_checks_pass(checks: &[&str]) {
