@@ -113,7 +113,8 @@ impl Session {
         let network = Network::start().map_err(ClientError::Network)?;
         let channels = attached.channels(&launch.token, network.handle())?;
         let runtime = session::runtime(&settings, None, &launch.scratch_dir)?;
-        let backend = ClusterBackend::new(&launch.application, &settings, channels, attached, registry);
+        let backend =
+            ClusterBackend::new(&launch.application, &launch.conf, &settings, channels, attached, registry);
         let (conf, jobs) = (launch.conf.clone(), AtomicU32::new(0));
         let shared = Arc::new(Shared { conf, board, view, jobs, runtime, _network: network });
         Self::begin(Arc::new(backend), shared, settings)

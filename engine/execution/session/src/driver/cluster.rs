@@ -44,6 +44,7 @@ use firesteel_runtime::tasks::Fingerprint;
 use firesteel_runtime::transport::{ANSWER_TIMEOUT, ApplicationChannels};
 use firesteel_shadow::{Event, Role, Shadow};
 use firesteel_sources::{Registry, file_counts};
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
@@ -71,6 +72,7 @@ pub struct ClusterBackend {
 impl ClusterBackend {
     pub fn new(
         application: &ApplicationId,
+        conf: &BTreeMap<String, String>,
         settings: &Settings,
         channels: ApplicationChannels,
         attached: &Attached,
@@ -88,7 +90,7 @@ impl ClusterBackend {
         let reach = Reach::new(channels.clone(), board.clone(), view.clone(), patience);
         let backend = Self {
             application: application.clone(),
-            writes: Arc::new(Writes::new(channels.clone(), reach.clone())),
+            writes: Arc::new(Writes::new(channels.clone(), reach.clone(), conf)),
             reach: reach.clone(),
             jobs: Jobs::start(
                 application.clone(),

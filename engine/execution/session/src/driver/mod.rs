@@ -221,8 +221,14 @@ async fn run_statements(
     let channels = attached.channels(&launch.token, network.handle())?;
     let runtime = session::runtime(&settings, None, &launch.scratch_dir)?;
     let interrupted = interruption(attached.view.clone());
-    let backend =
-        Arc::new(ClusterBackend::new(&launch.application, &settings, channels, &attached, registry));
+    let backend = Arc::new(ClusterBackend::new(
+        &launch.application,
+        &launch.conf,
+        &settings,
+        channels,
+        &attached,
+        registry,
+    ));
     let ctx = backend.context(&settings, runtime)?;
     tokio::spawn(end_when_terminated(Arc::clone(backend.writes())));
     // The console shows its dialect.

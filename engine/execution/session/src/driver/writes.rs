@@ -18,6 +18,7 @@ use firesteel_sources::codec::to_json;
 use firesteel_sources::directory::{self, Directory};
 use firesteel_sources::write::{CatalogChange, CommitMessage, DiskCommit, commit_with_catalog};
 use futures::future::join_all;
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -37,6 +38,12 @@ pub enum WriteError {
          the workers, or write to an object store"
     )]
     NotDrivers { target: String, writer: String },
+    #[error(
+        "{0} is on the disk of an executor's container, which the driver does not see, and which is deleted with the container\nhint: \
+         write to an object store, to HDFS, or to a volume that the driver and all executors have; spark.sql.warehouse.dir says \
+         where tables go"
+    )]
+    InContainer(String),
     /// In the executor's words.
     #[error("{0}")]
     Refused(String),
@@ -52,6 +59,8 @@ pub enum WriteError {
     Unreached(String),
 }
 
+/// `submit` sets it on Kubernetes and YARN, where an executor's own disk ends with the application.
+const IN_CONTAINERS: &str = "spark.firesteel.executorsInContainers";
 /// How often executors are asked to commit: connections may break.
 const COMMIT_TRIES: u32 = 10;
 /// How often the marker file of a running write is renewed. Other writes delete one that is a day old.
@@ -155,9 +164,10 @@ pub struct Writes {
 }
 
 impl Writes {
-    pub fn new(channels: ApplicationChannels, reach: Reach) -> Self {
+    pub fn new(channels: ApplicationChannels, reach: Reach, conf: &BTreeMap<String, String>) -> Self {
+        let are_in_containers = conf.contains_key(IN_CONTAINERS);
         Self {
-            executors: ExecutorSteps { channels, reach, has_moved: Arc::default() },
+            executors: ExecutorSteps { channels, reach, are_in_containers, has_moved: Arc::default() },
             unfinished: Mutex::default(),
         }
     }
@@ -270,6 +280,7 @@ enum Step<'a> {
 struct ExecutorSteps {
     channels: ApplicationChannels,
     reach: Reach,
+    are_in_containers: bool,
     /// A write has left the application's only host, and starts again.
     has_moved: Arc<AtomicBool>,
 }
@@ -285,11 +296,15 @@ impl ExecutorSteps {
     ) -> Result<bool, WriteError> {
         let Some(first) = executors.first() else { return Ok(false) };
         let Some(failures) = self.prepare_by(first, executors, directory).await else { return Ok(false) };
+        let is_drivers = async || directory::is_prepared(runtime, directory).await.unwrap_or(false);
+        let is_prepared = failures.iter().all(|(executor, _)| executor.number != first.number);
+        if self.are_in_containers && is_prepared && !is_drivers().await {
+            return Err(WriteError::InContainer(directory.shown()));
+        }
         if failures.is_empty() {
             return self.check_only_host(runtime, executors, directory).await;
         }
 
-        let is_drivers = async || directory::is_prepared(runtime, directory).await.unwrap_or(false);
         let mut has_excluded = self.exclude_few(&failures, executors, is_drivers().await);
         // The first may be the one that is at fault.
         if !has_excluded && let Some(second) = executors.iter().find(|other| other.host != first.host) {
