@@ -31,6 +31,11 @@ impl StoreFiles {
         Self(conf)
     }
 
+    /// Whom HDFS takes the caller for.
+    pub fn user(&self) -> Option<&str> {
+        self.0.get(&format!("spark.hadoop.{}", hadoop::USER)).map(String::as_str)
+    }
+
     /// As Hadoop reads a path: on `fs.defaultFS` unless it names another file system. It ends without a slash.
     pub fn qualified(&self, path: &str) -> String {
         let on_disk = || {

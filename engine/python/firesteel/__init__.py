@@ -59,6 +59,15 @@ def import_thin_pyspark() -> None:
     importlib.import_module("firesteel.graphs").install()
 
 
+def _leave_failure(line: str) -> None:
+    """For the submitter of a cluster-mode driver, who does not see the traceback."""
+    try:
+        with open(os.path.join(os.environ["FIRESTEEL_DRIVER"], "failure"), "w", encoding="utf-8") as file:
+            file.write(line)
+    except (KeyError, OSError):
+        pass
+
+
 @paused_gc()
 def become_pyspark() -> None:
     """Turns the module `pyspark` that is being imported into the installed one, and completes it."""
@@ -67,6 +76,7 @@ def become_pyspark() -> None:
     other = "or name another Python with submit --python"
     if spec is None or spec.loader is None:
         hint = f"{sys.executable} -m pip install pyspark-client, {other}"
+        _leave_failure(f"ModuleNotFoundError: {sys.executable} has no PySpark; {hint}, also one of --archives")
         raise ModuleNotFoundError(f"{sys.executable} has no PySpark\nhint: {hint}", name="pyspark")
     module = sys.modules["pyspark"]
     module.__spec__, module.__loader__, module.__file__ = spec, spec.loader, spec.origin

@@ -34,9 +34,17 @@ from firesteel import client
 HOST = "firesteel.invalid"
 STOP_SECONDS = 15
 LAST_LINES = 10
-FOR_MANAGERS = tuple(
-    f"spark.{group}"
-    for group in "app.name driver. dynamicAllocation. eventLog. executor hadoop. kerberos. kubernetes. ui. yarn.".split()
+FOR_MANAGERS = (
+    "spark.app.name",
+    "spark.driver.",
+    "spark.dynamicAllocation.",
+    "spark.eventLog.",
+    "spark.executor",
+    "spark.hadoop.",
+    "spark.kerberos.",
+    "spark.kubernetes.",
+    "spark.ui.",
+    "spark.yarn.",
 )
 # These Pythons start no thread at exit, and gRPC would wait for that thread when its channel is closed.
 HAS_THREADS_AT_EXIT = not (3, 12) <= sys.version_info < (3, 12, 3)

@@ -72,7 +72,8 @@ impl Surroundings {
     ) -> io::Result<Environment> {
         let (conf, scratch) = (&self.launch.conf, &self.launch.scratch_dir);
         let mut environment = Environment { language, ..Environment::default() };
-        environment.interpreters.extend(conf.get(PYTHON.about.name).map(PathBuf::from));
+        let python = conf.get("spark.executorEnv.PYSPARK_PYTHON").or(conf.get(PYTHON.about.name));
+        environment.interpreters.extend(python.map(PathBuf::from));
         environment
             .variables
             .extend(conf.get(TIME_ZONE.about.name).map(|zone| ("TZ".to_owned(), zone.clone())));

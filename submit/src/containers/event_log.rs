@@ -9,8 +9,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// Below the directory. Spark's history server passes a directory over, and would complain of files that are not its own.
-const SUBDIRECTORY: &str = "firesteel";
+/// Spark's history server passes a directory over, and would complain of files that are not its own. The user's name follows, because
+/// others may not write to what one user has made.
+const SUBDIRECTORY: &str = "firesteel-";
 const FINISHED: &str = ".firesteel";
 const IN_PROGRESS: &str = ".firesteel.inprogress";
 
@@ -41,12 +42,16 @@ impl EventLog {
         }
 
         let directory = store.qualified(conf.get("spark.eventLog.dir").unwrap_or("file:/tmp/spark-events"));
+        let user = store.user().unwrap_or_default();
         let local = scratch.join("events");
         std::fs::create_dir(&local).map_err(|error| local_failure(&local, &error))?;
         Ok(Some(Self {
             // As in Spark, the group of the directory may read them.
             store: store.with_umask("007"),
-            directory: format!("{directory}/{SUBDIRECTORY}"),
+            directory: format!(
+                "{directory}/{SUBDIRECTORY}{}",
+                user.replace(|c: char| !c.is_ascii_alphanumeric(), "_")
+            ),
             local,
             upload: None,
             has_uploaded: false,
@@ -107,6 +112,22 @@ fn local_failure(path: &Path, error: &std::io::Error) -> Failure {
     Failure::new(Exit::ApplicationFailed, format!("cannot use {}: {error}", path.display()))
 }
 
+/// The logs of all users whose directories this one may read, by their paths below `directory`.
+fn list(store: &StoreFiles, directory: &str) -> Result<Vec<Entry>, Failure> {
+    let of_users = store.list(directory)?.into_iter().filter(|entry| entry.name.starts_with(SUBDIRECTORY));
+    let mut logs = Vec::new();
+    let mut refusal = None;
+    for user in of_users {
+        match store.list(&format!("{directory}/{}", user.name)) {
+            Ok(files) => logs.extend(
+                files.into_iter().map(|file| Entry { name: format!("{}/{}", user.name, file.name), ..file }),
+            ),
+            Err(failure) => refusal = Some(failure),
+        }
+    }
+    refusal.filter(|_| logs.is_empty()).map_or(Ok(logs), Err)
+}
+
 /// The newest logs by name, with their times. A finished one takes the place of its application's earlier one.
 fn newest(mut entries: Vec<Entry>) -> BTreeMap<String, i64> {
     entries.sort_by_key(|entry| (entry.name.ends_with(FINISHED), entry.modified_ms));
@@ -124,11 +145,11 @@ fn newest(mut entries: Vec<Entry>) -> BTreeMap<String, i64> {
 
 /// Serves the pages of the applications in a directory of event logs, on loopback, until it is interrupted.
 pub async fn show(store: StoreFiles, directory: &str, mut port: u16) -> Result<Exit, Failure> {
-    let directory = format!("{}/{SUBDIRECTORY}", store.qualified(directory));
+    let directory = store.qualified(directory);
     let scratch = Scratch::create().map_err(|error| local_failure(&std::env::temp_dir(), &error))?;
     let mut interrupts = Interrupts::new()?;
 
-    let mut shown = newest(store.list(&directory)?);
+    let mut shown = newest(list(&store, &directory)?);
     if shown.is_empty() {
         let hint = "applications on Kubernetes and YARN write one with spark.eventLog.enabled=true; Spark's own logs are not read";
         return Err(Failure::usage(format!(
@@ -151,7 +172,7 @@ pub async fn show(store: StoreFiles, directory: &str, mut port: u16) -> Result<E
         }
 
         // A log may be replaced between the listing and its download. The next look sees that.
-        let Ok(now) = store.list(&directory).map(newest) else { continue };
+        let Ok(now) = list(&store, &directory).map(newest) else { continue };
         if now != shown && download(&store, &directory, scratch.path(), &now, &shown).is_ok() {
             master.kill().await;
             shown = now;

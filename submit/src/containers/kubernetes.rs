@@ -280,7 +280,10 @@ async fn follow(deployment: &Deployment, pod: &DriverPod, ui_token: &UiToken) ->
                 let port = deployment.conf.whole_number("spark.ui.port")?.unwrap_or(DEFAULT_UI_PORT);
                 let pages =
                     format!("https://localhost:{port} after `{kubectl} port-forward {} {port}`", pod.name);
-                Some(format!("the driver runs; `{logs}` shows its output\n{}", ui_token.invitation(&pages)))
+                Some(format!(
+                    "the driver runs until it ends or its pod is deleted; `{logs}` shows its output\n{}",
+                    ui_token.invitation(&pages)
+                ))
             }
             ContainerState::Pending(Some(obstacle)) => {
                 if obstacle.is_error

@@ -19,7 +19,7 @@ use crate::settings::{OtherManager, Settings};
 use crate::store_files::StoreFiles;
 use crate::{display, file_uris, output};
 use coordinator::{Addresses, ChildCoordinator};
-use firesteel_common::settings::{EXECUTOR_RESOURCE, LABELS, SANDBOX_AXES, WAIT_SECONDS};
+use firesteel_common::settings::{EXECUTOR_RESOURCE, LABELS, PYTHON, SANDBOX_AXES, WAIT_SECONDS};
 use firesteel_common::{ApplicationSpec, DeployMode, hadoop};
 use firesteel_managers::allocator::Policy;
 use firesteel_managers::{ManagerError, Outcome, SparkConf};
@@ -265,6 +265,13 @@ impl Deployment {
             .entry(WAIT_SECONDS.about.name.to_owned())
             .or_insert_with(|| EXECUTOR_WAIT_SECONDS.to_owned());
 
+        // The engine then refuses to write to an executor's own disk.
+        spec.conf.insert("spark.firesteel.executorsInContainers".to_owned(), "true".to_owned());
+        self.separate_pythons(&mut spec.conf);
+        if self.manager == OtherManager::Yarn {
+            self.adapt_to_yarn(&mut spec.conf);
+        }
+
         let followed = [
             "spark.kubernetes.",
             "spark.yarn.",
@@ -275,6 +282,39 @@ impl Deployment {
         ];
         settings.ignored.retain(|key| !followed.iter().any(|start| key.starts_with(start)));
         settings.instead_of = None;
+    }
+
+    /// Elsewhere one setting names the Python of both. Spark's recipe for a packed environment gives the driver another.
+    fn separate_pythons(&self, conf: &mut BTreeMap<String, String>) {
+        let named = |key: &str, variable: &str| {
+            let value = self.conf.get(key).map(str::to_owned).or_else(|| std::env::var(variable).ok());
+            value.filter(|value| !value.is_empty())
+        };
+        if named("spark.pyspark.driver.python", "PYSPARK_DRIVER_PYTHON").is_some()
+            && let Some(python) = named("spark.pyspark.python", "PYSPARK_PYTHON")
+        {
+            conf.entry("spark.executorEnv.PYSPARK_PYTHON".to_owned()).or_insert(python);
+        }
+        if let Some(python) = self.conf.get("spark.pyspark.driver.python") {
+            conf.insert(PYTHON.about.name.to_owned(), python.to_owned());
+        }
+    }
+
+    fn adapt_to_yarn(&self, conf: &mut BTreeMap<String, String>) {
+        // Spark's default is in the working directory, which is one node's, and which YARN deletes.
+        let has_warehouse =
+            conf.keys().any(|key| key.contains("warehouse") || key.contains("hive.metastore"));
+        if !has_warehouse && let Some((scheme, authority)) = hadoop::default_file_system(conf) {
+            let warehouse = format!("{scheme}://{authority}/user/{}/spark-warehouse", self.user());
+            conf.insert("spark.sql.warehouse.dir".to_owned(), warehouse);
+        }
+
+        // YARN has expanded these in the containers' environment, which functions inherit.
+        for (name, value) in self.conf.public_variables("spark.executorEnv.") {
+            if name != "PYTHONPATH" && (value.contains('$') || value.contains("{{")) {
+                conf.remove(&format!("spark.executorEnv.{name}"));
+            }
+        }
     }
 
     /// `--kill` and `--status`. The other commands are for a master that stays.

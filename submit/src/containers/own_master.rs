@@ -46,6 +46,8 @@ impl OwnMaster {
             .args(flags)
             // The user's variables describe another cluster.
             .env_clear()
+            // YARN sets it, because it counts the virtual memory of glibc's arenas.
+            .envs(std::env::var_os("MALLOC_ARENA_MAX").map(|count| ("MALLOC_ARENA_MAX", count)))
             .stdin(Stdio::null())
             .stdout(Stdio::piped());
         let mut child = TiedChild::spawn(&mut command).map_err(|error| failed(&error))?;

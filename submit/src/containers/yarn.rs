@@ -482,7 +482,10 @@ async fn follow(
 
         running = report.attempt;
         let again = if running > 1 { format!(" again, as attempt {running},") } else { String::new() };
-        deployment.note(&format!("the driver runs{again} on {}", report.host));
+        deployment.note(&format!(
+            "the driver runs{again} on {}; `yarn application -kill {id}` stops it, and Ctrl-C does not",
+            report.host
+        ));
         deployment.note(&ui_token.invitation(&report.ui_url));
     }
 }

@@ -15,6 +15,8 @@ const TOKEN_FILE: &str = "HADOOP_TOKEN_FILE_LOCATION";
 /// The name of our secret among a container's credentials. YARN logs a container's environment, but not these.
 const LAUNCH_SECRET: &str = "firesteel.launch";
 const MASTER_TOKEN: &str = "YARN_AM_RM_TOKEN";
+/// By default YARN also limits virtual memory, and the allocator of the engine and of PyArrow reserves a GiB in each process.
+const SMALL_RESERVATIONS: (&str, &str) = ("MIMALLOC_ARENA_RESERVE", "64MiB");
 
 /// The five programs, as a tar file that nodes unpack once and keep.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -67,13 +69,15 @@ pub(super) fn context(
     }
     credentials.add_secret_key(LAUNCH_SECRET, launch.to_vec());
 
+    let (name, value) = SMALL_RESERVATIONS;
+    let variables = [(name.to_owned(), value.to_owned())].into_iter().chain(variables);
     let command = format!(
         "exec ./{PROGRAMS_DIRECTORY}/submit {ENTRYPOINT} {role} 1><LOG_DIR>/stdout 2><LOG_DIR>/stderr"
     );
     ContainerLaunchContext {
         local_resources: vec![programs.resource()],
         tokens: credentials.to_bytes(SerializedFormat::Writable),
-        environment: variables.into_iter().map(|(key, value)| Variable { key, value }).collect(),
+        environment: variables.map(|(key, value)| Variable { key, value }).collect(),
         command: vec![command],
         application_acls: vec![
             acl(conf, messages::VIEW_APP, "spark.ui.view.acls"),

@@ -35,7 +35,6 @@ const KNOWN: &[&str] = &[
     "executor.failuresValidityInterval",
     "executor.memoryOverhead",
     "executor.nodeLabelExpression",
-    "historyServer.",
     "jars",
     "keytab",
     "max.executor.failures",
