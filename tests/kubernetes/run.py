@@ -136,7 +136,7 @@ def init():
 def collect_descendants():
     """The kernel would end them, too, but their CPU time would then be missing from the cost of the run."""
     assert os.getpid() == 1
-    while descendants := [int(path.name) for path in Path("/proc").glob("[0-9]*") if path.name != "1"]:
+    while descendants := [int(name) for name in os.listdir("/proc") if name.isdecimal() and name != "1"]:
         for pid in descendants:
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)

@@ -159,6 +159,20 @@ def test_a_failed_job_leaves_nothing(team, tmp_path):
     team.wait_until_nothing_is_left()
 
 
+def test_a_write_to_a_pods_own_disk_is_refused(team, tmp_path):
+    (tmp_path / "write.py").write_text(
+        "import sys\n"
+        "from pyspark.sql import SparkSession\n"
+        "spark = SparkSession.builder.getOrCreate()\n"
+        "spark.range(100).write.parquet(sys.argv[1])\n"
+        "print('rows', spark.read.parquet(sys.argv[1]).count())\n"
+        "spark.range(100).write.saveAsTable('lost')\n"
+    )
+    said = team.submit("--num-executors", 1, tmp_path / "write.py", team.shared / "kept", code=1)
+    assert "rows 100" in team.driver_log()
+    assert "is on the disk of an executor's container" in said
+
+
 def test_a_deleted_pod_costs_no_row(cluster, team):
     process = team.start_gated()
     lost, _ = before = team.executors()
@@ -290,6 +304,8 @@ def start_airflow(team, job, *arguments):
     settings = {key: str(value) for key, value in team.settings.items()}
     operator = {"application": f"{JOBS}/{job}", "application_args": arguments, "conf": settings, "durable": False}
     command = [paths.TARGET / "airflow/bin/python", paths.REPOSITORY / "tests/airflow/run_operator.py"]
+    # Airflow deletes the driver's pod with a client of its own.
+    team.env["AIRFLOW__KUBERNETES_EXECUTOR__IN_CLUSTER"] = "false"
     return subprocess.Popen([*command, json.dumps(connection), json.dumps(operator)], env=team.env, stdout=sys.stderr)
 
 

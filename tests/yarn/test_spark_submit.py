@@ -5,6 +5,8 @@ import os
 import signal
 import subprocess
 import sys
+import venv
+import zipfile
 
 import pytest
 from bed import yarn_cluster
@@ -48,7 +50,7 @@ def test_files_of_the_submitter_arrive_and_history_stays(team, tmp_path, mode):
     assert expected.DRIVER_WITH_FILES in output
     team.wait_until_nothing_is_left()
     [log] = [file.path for file in team.yarn.list_files(events) if not file.is_directory]
-    assert log.startswith(f"{events}/firesteel/app-")
+    assert log.startswith(f"{events}/firesteel-alice/app-")
     assert log.endswith(f"-{team.report().id[-4:]}.firesteel")
 
 
@@ -60,6 +62,32 @@ def test_a_failed_job_is_failed_in_yarn(team, tmp_path, mode):
     report = team.report()
     assert (report.final_status, report.attempts) == ("FAILED", 2 if mode == "cluster" else 1)
     team.wait_until_nothing_is_left()
+
+
+def test_sparks_recipes_for_python_variables_and_tables(team, tmp_path):
+    with zipfile.ZipFile(tmp_path / "env.zip", "w") as archive:
+        python = zipfile.ZipInfo("bin/python")
+        python.external_attr = 0o100755 << 16
+        archive.writestr(python, f'#!/bin/sh\nPACKED=yes exec {sys.executable} "$@"\n')
+    (tmp_path / "table.py").write_text(
+        "import os\n"
+        "from pyspark.sql import SparkSession, functions as F\n"
+        "spark = SparkSession.builder.getOrCreate()\n"
+        "look = F.udf(lambda _: os.environ.get('PACKED', 'no') + ' ' + os.environ['OWNER'])\n"
+        "spark.range(1).select(look('id').alias('seen')).write.saveAsTable('seen')\n"
+        "print('driver:', os.environ.get('PACKED'), 'task:', spark.table('seen').first()[0])\n"
+    )
+    team.env |= {"PYSPARK_DRIVER_PYTHON": sys.executable, "PYSPARK_PYTHON": "./env/bin/python"}
+    flags = ["--archives", f"{tmp_path}/env.zip#env", *conf({"spark.executorEnv.OWNER": "{{USER}}"})]
+
+    assert "driver: None task: yes alice" in team.submit(*flags, tmp_path / "table.py")
+    assert [file for file in team.yarn.list_files("/user/alice/spark-warehouse/seen") if file.path.endswith(".parquet")]
+
+
+def test_a_python_without_pyspark_is_named(team, tmp_path):
+    venv.create(tmp_path / "bare")
+    settings = {"spark.pyspark.python": tmp_path / "bare/bin/python", "spark.yarn.maxAppAttempts": 1}
+    assert "has no PySpark" in ended(team.start("--deploy-mode", "cluster", *conf(settings), JOBS / "job.py"), 1)
 
 
 def test_a_killed_container_costs_no_row(team):
@@ -147,8 +175,9 @@ def test_a_container_that_is_killed_for_its_memory_is_named(team):
 
 
 @pytest.mark.long
-def test_a_job_outlives_a_failover_and_a_new_key(tmp_path):
-    with yarn_cluster(tmp_path / "yarn", resource_managers=2) as yarn:
+def test_a_job_outlives_a_failover_a_new_key_and_the_check_of_virtual_memory(tmp_path):
+    settings = {"yarn.nodemanager.vmem-check-enabled": "true"}
+    with yarn_cluster(tmp_path / "yarn", resource_managers=2, settings=settings) as yarn:
         team = Team(yarn, tmp_path)
         # The first ResourceManager of the list is the standby.
         yarn.fail_over()
@@ -161,13 +190,14 @@ def test_a_job_outlives_a_failover_and_a_new_key(tmp_path):
         team.open("go", "end")
         assert team.output(process).count(expected.GATED_TOTALS) == 2
         assert (team.report().final_status, team.report().attempts) == ("SUCCEEDED", 1)
+        assert len(yarn.containers(team.report().id)) == 4
 
 
 @pytest.mark.long
 def test_kerberos_by_ticket_and_by_keytab(tmp_path):
     with yarn_cluster(tmp_path / "yarn", kerberos=True) as yarn:
         team = Team(yarn, tmp_path)
-        job = team.shared / "copy.py"
+        job = team.shared / "write.py"
         job.write_text(
             "import sys\n"
             "from pyspark.sql import SparkSession\n"

@@ -44,7 +44,7 @@ PySpark and Spark's SQL take all of them along, so that a script can read them.
 ";
 const COMMON_FLAGS: [&str; 7] =
     ["--master", "--properties-file", "--security-dir", "--quiet", "--verbose", "--color", "--help"];
-const SUBMIT_COMMANDS: [&str; 34] = [
+const SUBMIT_COMMANDS: [&str; 35] = [
     "list",
     "status",
     "why",
@@ -75,6 +75,7 @@ const SUBMIT_COMMANDS: [&str; 34] = [
     "masters transfer",
     "masters snapshot",
     "ui",
+    "history",
     "doctor",
     "config list",
     "config show",
