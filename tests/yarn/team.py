@@ -3,6 +3,7 @@
 import subprocess
 import sys
 
+from choice import IS_LONG
 from paths import BIN_DIR, HERE
 
 JOBS = HERE / "jobs"
@@ -19,11 +20,14 @@ class Team:
         self.yarn = yarn
         self.shared = home / "shared"
         self.shared.mkdir()
+        # An unoptimised build takes half a minute to write itself to HDFS.
+        self.staging = yarn.home / "staging"
+        self.flags = [] if IS_LONG else ["--conf", f"spark.yarn.stagingDir=file://{self.staging}"]
         subprocess.run([BIN_DIR / "submit", "spark-commands", home / "bin"], check=True, capture_output=True)
         self.env = {**yarn.env, "PATH": f"{home / 'bin'}:{yarn.env['PATH']}", "PYSPARK_PYTHON": sys.executable}
 
     def start(self, *arguments):
-        command = ["spark-submit", "--master", "yarn", *map(str, arguments)]
+        command = ["spark-submit", "--master", "yarn", *self.flags, *map(str, arguments)]
         return subprocess.Popen(command, env=self.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
     def output(self, process, code=0):
@@ -56,3 +60,4 @@ class Team:
     def wait_until_nothing_is_left(self):
         self.yarn.wait_until(lambda: not self.yarn.container_processes())
         self.yarn.wait_until(lambda: not [file for file in self.yarn.list_files("/user") if "/staging/" in file.path])
+        self.yarn.wait_until(lambda: not list(self.staging.glob("*/.firesteel/staging/*")))

@@ -28,8 +28,17 @@ fn assert_passes(command: &mut Command, name: &str, share: Share) {
     pytest::assert_succeeds(command, name);
 }
 
+/// Each manager's start is costly, so they take turns.
 #[test]
-fn jobs_run_on_kubernetes() {
+fn jobs_run_on_yarn_and_on_kubernetes() {
+    // `--case` names a case of pytest, which either of them may have.
+    let managers = ["yarn", "kubernetes"];
+    for manager in if chosen_case().is_some() { managers.into() } else { Share::half().take(managers) } {
+        if manager == "yarn" { on_yarn() } else { on_kubernetes() }
+    }
+}
+
+fn on_kubernetes() {
     if !rustix::process::geteuid().is_root() {
         return missing_tool("the ids of a kubelet's user namespace, which only root can give");
     }
@@ -41,8 +50,7 @@ fn jobs_run_on_kubernetes() {
     }
 }
 
-#[test]
-fn jobs_run_on_yarn() {
+fn on_yarn() {
     let Some((python, pytest)) = installed("bin/python").zip(installed("pytest")) else { return };
     if tools::find("yarn", target_dir().join("hadoop/yarn/versions")).is_some() && has_airflow() {
         let mut command = Command::new(python);
@@ -50,6 +58,6 @@ fn jobs_run_on_yarn() {
             .args(["-B", "-m", "pytest", "-pno:cacheprovider"])
             .arg(folder("yarn"))
             .env("PYTHONPATH", pytest);
-        assert_passes(&mut command, "tests/yarn", Share::of(0, 5));
+        assert_passes(&mut command, "tests/yarn", Share::of(0, 7));
     }
 }

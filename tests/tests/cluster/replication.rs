@@ -18,16 +18,12 @@ fn a_sync_starts_at_the_latest_change_and_survives_kills() {
     assert_checks_pass(&["latest", "killed"]);
 }
 
+/// The three costliest take turns.
 #[test]
-fn changed_keys_are_followed_and_what_the_log_lacks_is_copied() {
-    for checks in Share::half().take(["rekeyed", "altered restored_while_idle"]) {
+fn changed_keys_gaps_in_the_log_and_shared_slots_are_followed() {
+    for checks in Share::of(0, 3).take(["rekeyed", "altered restored_while_idle", "several"]) {
         assert_checks_pass(&Vec::from_iter(checks.split(' ')));
     }
-}
-
-#[test]
-fn tables_share_a_slot_and_are_widened_and_verified() {
-    assert_checks_pass(&["several"]);
 }
 
 #[test]
