@@ -34,6 +34,8 @@ class Team:
         self.shared.chmod(0o777)
         self.env = {"PATH": f"{cluster.spark_submit.parent}:{os.environ['PATH']}", "HOME": str(home)}
         self.env["KUBECONFIG"] = str(self.namespace.kubeconfig)
+        # /tmp is the host's, where another root may have left a directory of `submit`.
+        self.env["TMPDIR"] = os.environ["TMPDIR"]
         self.settings = {
             "spark.kubernetes.container.image": cluster.image,
             "spark.kubernetes.namespace": self.namespace.name,
