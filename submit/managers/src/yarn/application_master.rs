@@ -274,7 +274,12 @@ fn ended(container: &str, status: &messages::ContainerStatus) -> Stage {
     // Aborted, its disks failed, preempted, and killed by us or by YARN.
     const TAKEN_AWAY: [i32; 7] = [0, -100, -101, -102, -105, -106, -107];
 
-    let code = status.exit_status.unwrap_or(-1000);
+    // A worker that ends in order on YARN's SIGTERM gets the status 0, and only the diagnostics keep the reason.
+    let code = match status.exit_status.unwrap_or(-1000) {
+        0 if status.diagnostics.contains("'PHYSICAL' memory limit") => OVER_MEMORY,
+        0 if status.diagnostics.contains("'VIRTUAL' memory limit") => OVER_VIRTUAL_MEMORY,
+        code => code,
+    };
     let diagnostics = shortened(&status.diagnostics);
     let for_memory =
         format!("{container} was killed for its memory: {}", diagnostics.lines().next().unwrap_or_default());
