@@ -357,3 +357,31 @@ impl ContainerManager for ApplicationMaster {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn end(exit_status: i32, diagnostics: &str) -> (String, bool) {
+        let status = messages::ContainerStatus {
+            exit_status: Some(exit_status),
+            diagnostics: diagnostics.to_owned(),
+            ..Default::default()
+        };
+        let Stage::Ended { cause, is_failure } = ended("container_1", &status) else {
+            panic!("it has ended")
+        };
+        (cause, is_failure)
+    }
+
+    #[test]
+    fn a_kill_for_memory_is_a_failure_although_the_worker_ends_in_order() {
+        let diagnostics = "Container is running 5B beyond the 'PHYSICAL' memory limit.";
+        for exit_status in [-104, 0] {
+            let (cause, is_failure) = end(exit_status, diagnostics);
+            assert!(is_failure && cause.contains("spark.executor.memoryOverhead"), "{cause}");
+        }
+        assert!(!end(0, "").1);
+        assert!(!end(-102, "Container preempted by scheduler").1);
+    }
+}
