@@ -4,9 +4,34 @@ use super::WebContext;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::Response;
+use firesteel_common::ApplicationId;
+use firesteel_master_node::consumption::Consumption;
+use firesteel_proto::v1::Progress;
+use std::sync::Arc;
+
+/// What the master had in memory of the named application when the request came. Its record may take the place of that before
+/// the page is made, too late to be loaded.
+#[derive(Clone)]
+pub(crate) struct BeforeRecord {
+    pub id: ApplicationId,
+    pub progress: Arc<Progress>,
+    pub consumption: Arc<Consumption>,
+}
+
+fn before_record(context: &WebContext, path: &str) -> Option<BeforeRecord> {
+    let state = context.published.borrow().state.clone();
+    let id = state.find_application(application_in(path)?).ok()?.id.clone();
+    let consumption = context.soft.consumption(&id);
+    let progress = context.soft.latest_progress(&id)?;
+    Some(BeforeRecord { id, progress, consumption })
+}
 
 /// For every address that names an application: `/app/ID…`, `/sql/ID` and `…/applications/ID…`.
-pub async fn load(State(context): State<WebContext>, request: Request, next: Next) -> Response {
+pub async fn load(State(context): State<WebContext>, mut request: Request, next: Next) -> Response {
+    // First: what is gone from memory by now has its record in the state that is read below.
+    if let Some(before) = before_record(&context, request.uri().path()) {
+        request.extensions_mut().insert(before);
+    }
     if let (Some(history), Some(id)) = (&context.history, application_in(request.uri().path())) {
         let state = context.published.borrow().state.clone();
         let named = state.find_application(id).ok();

@@ -214,6 +214,7 @@ pub struct View {
     members: Arc<MembersView>,
     soft: Soft,
     history: Option<History>,
+    before_record: Option<history::BeforeRecord>,
     now_ms: u64,
     now: Instant,
     master_url: String,
@@ -239,6 +240,7 @@ impl View {
             members: context.members.borrow().clone(),
             soft: context.soft.clone(),
             history: context.history.clone(),
+            before_record: None,
             now_ms: now_ms(),
             now: Instant::now(),
             master_url: context.master_url.to_string(),
@@ -272,7 +274,7 @@ impl View {
     pub(crate) fn progress(&self, id: &ApplicationId) -> Option<Arc<Progress>> {
         let progress = match self.recorded(id) {
             Some(Ok(progress)) => Some(progress).filter(|progress| **progress != Progress::default()),
-            _ => self.soft.latest_progress(id),
+            _ => self.soft.latest_progress(id).or_else(|| Some(self.before_record(id)?.progress.clone())),
         };
         Some(privacy::progress(self.published.state.application(id)?, progress?))
     }
@@ -281,7 +283,12 @@ impl View {
         self.history
             .as_ref()
             .and_then(|history| history.consumption(app))
+            .or_else(|| Some(self.before_record(&app.id)?.consumption.clone()))
             .unwrap_or_else(|| self.soft.consumption(&app.id))
+    }
+
+    fn before_record(&self, id: &ApplicationId) -> Option<&history::BeforeRecord> {
+        self.before_record.as_ref().filter(|before| before.id == *id)
     }
 
     /// What a process takes, or has taken.
@@ -419,6 +426,7 @@ impl FromRequestParts<WebContext> for View {
         // Whoever is nobody may only look.
         let mut view = Self::of(context, parts.extensions.get().cloned().unwrap_or_else(By::nobody));
         view.posted = parts.method == Method::POST;
+        view.before_record = parts.extensions.get().cloned();
         if let Some(path) = parts.uri.path_and_query() {
             view.path = path.as_str().to_owned();
         }

@@ -306,6 +306,8 @@ async fn watch(
     // The progress apart: it is large, and another one is in another place.
     let mut last: Option<(v1::ApplicationStatus, Option<Arc<v1::Progress>>)> = None;
     loop {
+        // Before the state: if the progress is gone by now, the state has the record that took its place.
+        let mut newest_progress = progress.borrow_and_update().clone();
         let now = published.borrow_and_update().clone();
         cluster.leads(&now)?;
         let app = now
@@ -313,7 +315,6 @@ async fn watch(
             .application(&id)
             .ok_or_else(|| Status::not_found(format!("application {id} is not remembered any more")))?;
         let app = &Reader::new(&cluster, &who).application(&now.state, app);
-        let mut newest_progress = progress.borrow_and_update().clone();
         let mut progress_error = String::new();
         if let Some(record) = &app.record {
             match cluster.history().load(record).await {
