@@ -232,7 +232,8 @@ pub async fn probe(wishes: &Wishes, places: &Places<'_>) -> Result<Isolation, Pr
         source,
     })?;
     let mut home = Home::find(&membership, std::process::id());
-    let group_prefix = group_prefix(places.workdir);
+    let group_prefix = group_prefix(places.workdir)
+        .map_err(|source| ProbeError::System { what: "look at the work directory", source })?;
     // Groups of an earlier run, in which nothing runs any more.
     home.sweep(&group_prefix);
     let mut unusable = Vec::new();
@@ -335,11 +336,16 @@ fn working(candidate: &Sandbox, facts: &Facts) -> Sandbox {
     }
 }
 
-/// Tells the groups of this worker from those of others below the same group.
-fn group_prefix(workdir: &WorkDir) -> String {
+/// Tells the groups of this worker from those of others below the same group. A worker that starts kills what runs in
+/// groups of its prefix. So the prefix stands for the directory that it has locked, and its path does not suffice:
+/// workers in other mount namespaces may have the same one.
+fn group_prefix(workdir: &WorkDir) -> std::io::Result<String> {
     use sha2::{Digest, Sha256};
-    let digest = Sha256::digest(workdir.root().as_os_str().as_encoded_bytes());
-    format!("firesteel-{}-", hex(&digest[..5]))
+    use std::os::unix::fs::MetadataExt;
+    let directory = std::fs::metadata(workdir.root())?;
+    let digest =
+        Sha256::digest(format!("{}:{}:{}", directory.dev(), directory.ino(), workdir.root().display()));
+    Ok(format!("firesteel-{}-", hex(&digest[..5])))
 }
 
 /// From the strongest to the weakest. What the kernel refuses is noted in the facts and needs no candidate of its own; these are
@@ -528,6 +534,18 @@ mod tests {
     use super::*;
     use crate::sandbox::axis::Axis;
     use crate::sandbox::facts::Outcome;
+
+    #[test]
+    fn another_work_directory_at_the_same_path_has_other_groups() {
+        let parent = tempfile::tempdir().unwrap();
+        let path = parent.path().join("work");
+        let prefix = || group_prefix(&WorkDir::open(&path).unwrap()).unwrap();
+        let first = prefix();
+        assert_eq!(prefix(), first, "a restarted worker finds its groups");
+
+        std::fs::rename(&path, parent.path().join("hidden")).unwrap();
+        assert_ne!(prefix(), first);
+    }
 
     #[tokio::test]
     async fn a_slow_machine_says_nothing_about_an_isolation() {
