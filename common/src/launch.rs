@@ -126,6 +126,31 @@ impl PythonLaunch {
     }
 }
 
+/// Where a gateway listens.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct GatewayPort {
+    pub host: String,
+    /// 0 takes any free one.
+    pub port: u16,
+    /// The PEM files of its certificate and its key.
+    pub tls: Option<(PathBuf, PathBuf)>,
+    /// Gets its address once the port answers.
+    pub ready_file: Option<PathBuf>,
+}
+
+/// For `firesteel-engine thrift-server`, which `submit thrift-server` becomes.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ThriftLaunch {
+    pub port: GatewayPort,
+    /// `None` for the binary transport.
+    pub http_path: Option<String>,
+    /// `HOST:PORT` of Spark Connect, for each master.
+    pub masters: Vec<String>,
+    pub authorities: Option<Authorities>,
+    /// What each user's application begins with.
+    pub conf: BTreeMap<String, String>,
+}
+
 /// The variables that tell a program who it is.
 #[derive(Debug, Clone, Copy)]
 pub struct ProgramEnvironment {

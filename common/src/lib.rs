@@ -27,6 +27,7 @@ mod program;
 mod properties;
 pub mod pyspark;
 pub mod queues;
+pub mod real_spark;
 mod redaction;
 mod resources;
 mod secret;
@@ -56,7 +57,7 @@ pub use launch::{
     Authorities, DriverLaunch, ExecutorLaunch, PROGRAM_ENVIRONMENT, ProgramEnvironment, ProgramLaunch,
     ShuffleLaunch,
 };
-pub use launch::{OnWorker, PythonLaunch};
+pub use launch::{GatewayPort, OnWorker, PythonLaunch, ThriftLaunch};
 pub use master_url::{DEFAULT_MASTER_PORT, InvalidMasterUrl, MasterUrl};
 pub use memory::{InvalidMemorySize, MemorySize};
 pub use nearest::{edit_distance, nearest};

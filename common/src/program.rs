@@ -41,7 +41,7 @@ pub enum InvalidProgram {
     SameName(String),
     #[error("{0} files are shipped, and {MAX_FILES} are the most")]
     TooManyFiles(usize),
-    #[error("{0:?} is not the absolute path of the script, the jar or one of its files")]
+    #[error("{0:?} is not the URL or the absolute path of the script, the jar or one of its files")]
     WorkerPath(String),
     #[error("an argument holds a zero byte")]
     ZeroByte,
@@ -64,6 +64,16 @@ impl Program {
         self.pyspark.as_ref().is_some_and(|script| !script.worker_paths.is_empty())
     }
 
+    /// Whether the driver downloads a file, or unpacks one of its worker. Of feature level 18.
+    pub fn has_fetched_files(&self) -> bool {
+        self.pyspark.as_ref().is_some_and(|script| {
+            script
+                .worker_paths
+                .iter()
+                .any(|(name, path)| !path.starts_with('/') || script.archives.contains_key(name))
+        })
+    }
+
     /// Names are checked because they become paths on workers, whoever sent them.
     pub fn validate(&self) -> Result<(), InvalidProgram> {
         if self.files.len() > MAX_FILES {
@@ -81,8 +91,11 @@ impl Program {
             }
         }
         for (name, path) in self.pyspark.iter().flat_map(|script| &script.worker_paths) {
-            let is_path = path.starts_with('/') && path.len() <= MAX_PATH_BYTES && !path.contains('\0');
-            if !is_path || !names.contains(name) {
+            let is_absolute = path.starts_with('/') || path.contains(":/");
+            let is_path = is_absolute && path.len() <= MAX_PATH_BYTES && !path.contains('\0');
+            let is_archive = is_file_name(name)
+                && self.files.iter().any(|file| file.name == *name && self.unpacked_as(file).is_some());
+            if !is_path || !(names.contains(name) || is_archive) {
                 return Err(InvalidProgram::WorkerPath(path.chars().take(MAX_NAME_BYTES).collect()));
             }
         }

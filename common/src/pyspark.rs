@@ -5,6 +5,22 @@ use crate::{ApplicationSpec, ExecutorCount, hadoop};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// Before the name of a variable that a cluster-mode driver gets.
+pub const DRIVER_ENV: &str = "spark.driverEnv.";
+
+/// Before the name of what `${name}` stands for in SQL.
+pub const HIVE_VARIABLES: &str = "spark.hivevar.";
+
+/// The setting that a name of `--hiveconf` stands for. Its value may follow it.
+pub fn hive_setting(name: &str) -> String {
+    let prefix = match name.split('.').next() {
+        Some("spark" | "firesteel") => "",
+        Some("hive") => "spark.hadoop.",
+        _ => HIVE_VARIABLES,
+    };
+    format!("{prefix}{name}")
+}
+
 /// What makes a [`Program`](crate::Program) a Spark application: a script that the engine starts with Python, or a jar. Names are those of its files.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PySpark {
@@ -19,6 +35,7 @@ pub struct PySpark {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub main_class: Option<String>,
     /// Spark's `local:` URIs: by name, the paths of those files that are on the workers and are not uploaded. Of feature level 16.
+    /// From level 18 on they may be URLs of stores, and archives.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub worker_paths: BTreeMap<String, String>,
 }
@@ -34,7 +51,7 @@ impl WorkerPython {
     /// Whether it can be the driver's of this application: the script brings a Python, or the worker's has a PySpark that is new enough.
     pub fn serves(&self, spec: &ApplicationSpec) -> bool {
         let major = self.pyspark.split('.').next().and_then(|major| major.parse::<u32>().ok());
-        major >= Some(4) || spec.conf.contains_key(settings::PYTHON.about.name)
+        major >= Some(4) || spec.runs_on_spark() || spec.conf.contains_key(settings::PYTHON.about.name)
     }
 }
 

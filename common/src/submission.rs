@@ -46,6 +46,11 @@ pub enum InvalidSubmission {
     Executors(String, String),
     #[error("--at and --after need --deploy-mode cluster: a driver beside submit starts at once")]
     DeferredClient,
+    #[error(
+        "firesteel.engine=spark is for PySpark scripts, jars and their shells\n\
+         hint: a script runs SQL with spark.sql(…)"
+    )]
+    NotForSpark,
     #[error(transparent)]
     Spec(#[from] InvalidSpec),
 }
@@ -99,6 +104,15 @@ impl Submission {
             supervise,
             queue: layers.given(&settings::QUEUE)?.unwrap_or_default(),
         };
+        if spec.runs_on_spark() {
+            if !spec.kind.uses_spark_connect() || spec.is_session() {
+                return Err(InvalidSubmission::NotForSpark);
+            }
+            // Spark reads what our engine has under other names.
+            let of_spark = self.layers.iter().rev().flatten().filter(|said| is_renamed(&said.key));
+            spec.conf.extend(of_spark.map(|said| (said.key.clone(), said.value.clone())));
+            spec.add_jvm_overhead()?;
+        }
         spec.settle_executors(
             layers.find(&settings::EXECUTORS).or(layers.find(&settings::TOTAL_CORES)).is_some(),
         )?;
@@ -109,6 +123,10 @@ impl Submission {
         let travelling = travelling.into_values().collect();
         Ok(Resolved { spec, master, security_dir, ignored, decided: layers.decided, travelling })
     }
+}
+
+fn is_renamed(key: &str) -> bool {
+    key.starts_with("spark.") && crate::pyspark::our_name(key).is_some()
 }
 
 /// What says what is submitted, by layer; what goes along; and the names of what means nothing here. An application that `speaks_spark`

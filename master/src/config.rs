@@ -21,6 +21,7 @@ use std::time::Duration;
 
 /// The port of the web page.
 pub const DEFAULT_WEBUI_PORT: u16 = 8080;
+const DEFAULT_REST_PORT: u16 = 6066;
 /// More masters only make every write wait for more of them.
 const MAX_FOUNDERS: u32 = 7;
 const DAY_MS: u64 = 86_400_000;
@@ -71,6 +72,9 @@ pub struct Flags {
     /// The port for notebooks (Spark Connect); 0 = any free port, none = no port [default: 15002, or a free one where that is taken or --port is 0] [env: FIRESTEEL_MASTER_CONNECT_PORT]
     #[arg(long, value_name = "PORT")]
     pub connect_port: Option<String>,
+    /// The port of Spark's submission API, which the web page's port has, too; 0 = any free port, none = no port [default: 6066, or none where that is taken or --port is 0] [env: FIRESTEEL_MASTER_REST_PORT]
+    #[arg(long, value_name = "PORT")]
+    pub rest_port: Option<String>,
     /// Where the master keeps its state [default: ~/.local/state/firesteel/master] [env: FIRESTEEL_MASTER_DATA_DIR]
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<String>,
@@ -135,6 +139,16 @@ pub struct Flags {
     pub tool: Option<Tool>,
 }
 
+/// The port on which Spark's clients look for its submission API.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RestPort {
+    Closed,
+    /// Nobody has asked for it, so another program on it does not keep the master from starting.
+    IfFree(u16),
+    /// 0 = any free port.
+    Required(u16),
+}
+
 /// A configuration that makes sense.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
@@ -151,6 +165,7 @@ pub struct Config {
     pub webui_port: u16,
     /// For Spark Connect, in the order in which they are tried; 0 = any free port. Empty: it is not served.
     pub connect_ports: Vec<u16>,
+    pub rest_port: RestPort,
     pub data_dir: PathBuf,
     pub warehouse_flags: WarehouseFlags,
     pub timing: Timing,
@@ -241,6 +256,7 @@ const PROPERTIES: &[&str] = &[
     "bootstrap-expect",
     "webui-port",
     "connect-port",
+    "rest-port",
     "data-dir",
     "warehouse",
     "default-warehouse",
@@ -459,6 +475,12 @@ pub fn resolve(flags: Flags, environment: impl Fn(&str) -> Option<String>) -> Re
         // Nobody has asked for it, so another program on it does not keep the master from starting.
         None => vec![sessions::DEFAULT_PORT, 0],
     };
+    let rest_port = match pick("rest-port", flags.rest_port, &["FIRESTEEL_MASTER_REST_PORT"]) {
+        Some(setting) if setting.value == "none" => RestPort::Closed,
+        Some(setting) => RestPort::Required(setting.parse("a port (0 to 65535), or none")?),
+        None if client_port == 0 => RestPort::Closed,
+        None => RestPort::IfFree(DEFAULT_REST_PORT),
+    };
     let warehouse_flags = WarehouseFlags {
         warehouse: pick("warehouse", flags.warehouse, &["FIRESTEEL_MASTER_WAREHOUSE"])
             .map(warehouse)
@@ -475,6 +497,7 @@ pub fn resolve(flags: Flags, environment: impl Fn(&str) -> Option<String>) -> Re
         force_new_cluster: flags.force_new_cluster,
         port: client_port,
         connect_ports,
+        rest_port,
         webui_port: port("webui-port", flags.webui_port, "FIRESTEEL_MASTER_WEBUI_PORT", DEFAULT_WEBUI_PORT)?,
         host,
         advertise_host,

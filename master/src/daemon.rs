@@ -1,7 +1,7 @@
 //! Puts the parts together: state, ports, services, and an orderly end.
 
 use crate::config::{Config, ConfigError, check_reach};
-use crate::listen::{bind, bind_first, local_port, raft_ports};
+use crate::listen::{bind, bind_first, bind_rest, local_port, raft_ports};
 use firesteel_common::MasterUrl;
 use firesteel_master_core::ClusterState;
 use firesteel_master_node::artifacts::{ArtifactError, Artifacts};
@@ -78,6 +78,7 @@ pub struct Daemon {
     own: Addresses,
     /// `sc://HOST:PORT`, if it serves notebooks.
     connect_url: Option<String>,
+    rest_url: Option<String>,
     consensus: Consensus,
     thread: tokio::task::JoinHandle<Result<(), FatalError>>,
     servers: tokio::task::JoinSet<Result<(), DaemonError>>,
@@ -134,6 +135,7 @@ impl Daemon {
             [] => None,
             ports => Some(bind_first(&config.host, ports, "--connect-port").await?),
         };
+        let rest = bind_rest(config).await?;
         let host = config.advertise_host.clone().unwrap_or_else(|| advertised_host(&config.host));
         let authority = |port| firesteel_proto::channel::authority(&host, port);
         let own = Addresses {
@@ -144,6 +146,8 @@ impl Daemon {
         let ui_url = own.ui_url.clone();
         let connect_url =
             connect.as_ref().map(local_port).transpose()?.map(|port| format!("sc://{}", authority(port)));
+        let rest_url =
+            rest.as_ref().map(local_port).transpose()?.map(|port| format!("{scheme}://{}", authority(port)));
         if config.force_new_cluster {
             let identity = storage.force_new_cluster()?;
             formation::write_founders(&config.data_dir, &[])?;
@@ -176,7 +180,7 @@ impl Daemon {
             None => {
                 if let Some(path) = config.ready_file.as_deref().filter(|_| !config.plan.join.is_empty()) {
                     // Whoever has started this one may go on to start the others.
-                    write_ready_file(path, &ready_document(&own, connect_url.as_deref(), raft_id, true))?;
+                    write_ready_file(path, &ready_document(&own, [&connect_url, &rest_url], raft_id, true))?;
                 }
                 let begun = formation::begin(&config.plan, &presence, to_masters.as_ref(), |what| {
                     tracing::info!("{what}")
@@ -238,7 +242,7 @@ impl Daemon {
         );
         let own_name = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let own_name = firesteel_proto::channel::leads_to_loopback(&own_name).then_some(own_name);
-        let pages = web::router(WebContext {
+        let context = WebContext {
             published: cluster.published(),
             members: cluster.members(),
             soft: cluster.soft().clone(),
@@ -256,10 +260,11 @@ impl Daemon {
                     .shown()
                     .into_iter()
                     .chain(connect_url.clone().map(|url| ("connect-port", url)))
+                    .chain(rest_url.clone().map(|url| ("rest-port", url)))
                     .collect(),
             }),
             stopping: stopping.clone(),
-        });
+        };
         let router = services::router(cluster.clone());
         let (stop, grpc) = (stopping.clone(), firesteel_proto::channel::incoming(grpc, client_tls));
         servers.spawn(async move {
@@ -276,15 +281,18 @@ impl Daemon {
                 served.await.map_err(|e| DaemonError::Server(e.to_string()))
             });
         }
-        let (stop, web) =
-            (stopping.clone(), firesteel_proto::channel::incoming(web_listener, web_tls).without_idle());
-        servers.spawn(async move {
-            axum::serve(web, pages.into_make_service_with_connect_info::<Caller>())
-                .with_graceful_shutdown(stop.cancelled_owned())
-                .await
-                .map_err(|e| DaemonError::Server(e.to_string()))
-        });
-        Ok(Self { cluster, own, connect_url, consensus, thread, servers, tasks, stopping })
+        let rest = rest.map(|listener| (listener, web::submissions_router(context.clone())));
+        for (listener, routes) in [(web_listener, web::router(context))].into_iter().chain(rest) {
+            let (stop, web) =
+                (stopping.clone(), firesteel_proto::channel::incoming(listener, web_tls).without_idle());
+            servers.spawn(async move {
+                axum::serve(web, routes.into_make_service_with_connect_info::<Caller>())
+                    .with_graceful_shutdown(stop.cancelled_owned())
+                    .await
+                    .map_err(|e| DaemonError::Server(e.to_string()))
+            });
+        }
+        Ok(Self { cluster, own, connect_url, rest_url, consensus, thread, servers, tasks, stopping })
     }
 
     /// What the services work on.
@@ -381,7 +389,12 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
     if let Some(path) = &config.ready_file {
         write_ready_file(
             path,
-            &ready_document(&daemon.own, daemon.connect_url.as_deref(), daemon.cluster.member_id(), false),
+            &ready_document(
+                &daemon.own,
+                [&daemon.connect_url, &daemon.rest_url],
+                daemon.cluster.member_id(),
+                false,
+            ),
         )?;
     }
     // Whoever started us may have closed standard output: that is no reason to stop.
@@ -406,11 +419,17 @@ fn advertised_host(host: &str) -> String {
 }
 
 /// `forming`: its ports are taken, but it still waits for other masters.
-fn ready_document(own: &Addresses, connect_url: Option<&str>, raft_id: u64, forming: bool) -> String {
+fn ready_document(
+    own: &Addresses,
+    [connect_url, rest_url]: [&Option<String>; 2],
+    raft_id: u64,
+    forming: bool,
+) -> String {
     serde_json::json!({
         "master": format!("firesteel://{}", own.client),
         "ui": own.ui_url,
-        "connect": connect_url.unwrap_or_default(),
+        "connect": connect_url.as_deref().unwrap_or_default(),
+        "rest": rest_url.as_deref().unwrap_or_default(),
         "raft": own.raft,
         "member": format!("{raft_id:x}"),
         "forming": forming,

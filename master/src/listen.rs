@@ -1,6 +1,6 @@
 //! The ports of a master: which it takes, and what to say when it cannot have one.
 
-use crate::config::Config;
+use crate::config::{Config, RestPort};
 use crate::daemon::DaemonError;
 use firesteel_master_node::formation::DEFAULT_RAFT_PORT;
 use firesteel_master_node::peers::addresses::Addresses;
@@ -14,6 +14,7 @@ pub async fn bind(host: &str, port: u16, flag: &'static str) -> Result<TcpListen
         "--port" => "gRPC",
         "--raft-port" => "other masters",
         "--connect-port" => "Spark Connect",
+        "--rest-port" => "the submission API",
         _ => "web UI",
     };
     let listener = TcpListener::bind((host, port)).await.map_err(|error| {
@@ -26,6 +27,9 @@ pub async fn bind(host: &str, port: u16, flag: &'static str) -> Result<TcpListen
             }
             (io::ErrorKind::AddrInUse, "--connect-port") => {
                 "another program has this port, perhaps another master: give --connect-port another one, 0 for any, or none"
+            }
+            (io::ErrorKind::AddrInUse, "--rest-port") => {
+                "another program has this port, perhaps Spark's master: give --rest-port another one, or none"
             }
             (io::ErrorKind::AddrInUse, _) => {
                 "another program has this port: give --webui-port another one, or 0 for any"
@@ -90,6 +94,19 @@ pub async fn bind_first(host: &str, ports: &[u16], flag: &'static str) -> Result
         }
     }
     Err(refused.unwrap_or_else(|| DaemonError::Server(format!("there is no port for {flag}"))))
+}
+
+pub async fn bind_rest(config: &Config) -> Result<Option<TcpListener>, DaemonError> {
+    match config.rest_port {
+        RestPort::Closed => Ok(None),
+        RestPort::Required(port) => bind(&config.host, port, "--rest-port").await.map(Some),
+        RestPort::IfFree(port) => {
+            let bound = bind(&config.host, port, "--rest-port").await;
+            let tell =
+                |_: &_| tracing::info!("{port} is taken, so only the web UI's port has the submission API");
+            Ok(bound.inspect_err(tell).ok())
+        }
+    }
 }
 
 pub fn local_port(listener: &TcpListener) -> Result<u16, DaemonError> {

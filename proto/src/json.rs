@@ -68,6 +68,12 @@ pub fn application_type(spec: &ApplicationSpec) -> &'static str {
     crate::convert::application_kind(spec.program.clone()).type_name(is_in_cluster)
 }
 
+/// `firesteel`, or `spark` for the user's own Spark.
+pub fn engine(spec: &ApplicationSpec) -> &'static str {
+    let said = spec.conf.get(firesteel_common::settings::ENGINE.about.name);
+    if said.is_some_and(|engine| engine.eq_ignore_ascii_case("spark")) { "spark" } else { "firesteel" }
+}
+
 /// An answer of Spark's submission API, laid out as Spark does: Airflow splits its lines at ` : `.
 pub fn submission_text(answer: &Value) -> String {
     let fields = answer.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
@@ -87,6 +93,7 @@ pub fn application(status: &ApplicationStatus) -> Value {
         "supervise": if spec.supervise { json!(true) } else { Value::Null },
         "kind": kind(&spec),
         "type": application_type(&spec),
+        "engine": engine(&spec),
         "resource": text(&spec.resource),
         "program": spec.program.as_ref().map_or(Value::Null, |program| json!({
             "name": program.name,

@@ -177,6 +177,9 @@ fn named_by(flags: &crate::cli::Submission) -> Result<Application, Failure> {
     if flags.python_shell {
         return python_shell(flags);
     }
+    if flags.spark_command == Some(SparkCommand::ScalaShell) {
+        return scala_shell(flags);
+    }
     if let Some(module) = &flags.own_module {
         return own_module(module, flags, false);
     }
@@ -244,6 +247,16 @@ fn python_shell(flags: &crate::cli::Submission) -> Result<Application, Failure> 
         ));
     }
     own_module(&OwnModule { name: "shell", arguments: Vec::new() }, flags, true)
+}
+
+/// `spark-shell`: Spark's own class takes the place of the jar.
+fn scala_shell(flags: &crate::cli::Submission) -> Result<Application, Failure> {
+    let (files, shipped) = pyspark::shipped(flags)?;
+    let main_class = Some(firesteel_common::real_spark::SHELL_CLASS.to_owned());
+    let shell = firesteel_common::PySpark { is_interactive: true, main_class, ..shipped };
+    let program = described(Path::new(SparkCommand::SCALA_SHELL), &flags.words, &files, Some(shell))?;
+    let work = Work::Program { program, files, not_here: None };
+    Ok(Application { path: PathBuf::new(), resource: SparkCommand::SCALA_SHELL.to_owned(), work })
 }
 
 fn own_module(

@@ -11,6 +11,7 @@ mod containers;
 mod display;
 mod exit;
 mod file_uris;
+mod gateways;
 mod inline;
 mod keys;
 mod log;
@@ -58,6 +59,10 @@ pub fn main() -> ExitCode {
         return containers::entrypoint::run(role, started).map_or_else(|failure| failed(&failure), code);
     }
     let spark_command = arguments.first().and_then(|program| SparkCommand::called(program));
+    if spark_command == Some(SparkCommand::ScalaShell) {
+        let translated = spark_commands::scala_shell_arguments(arguments.split_off(1));
+        arguments.extend(translated);
+    }
     if spark_command == Some(SparkCommand::Sql) {
         match spark_commands::sql_arguments(arguments.split_off(1)) {
             Ok(translated) => arguments.extend(translated),
@@ -159,6 +164,8 @@ fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
             let store = containers::store_of(&preliminary_settings(&common, &submission)?)?;
             block_on(containers::event_log::show(store, &directory, port))
         }
+        Some(Command::ThriftServer(flags)) => match gateways::serve_thrift(&common, submission, &flags)? {},
+        Some(Command::LivyServer(flags)) => block_on(gateways::serve_livy(&common, submission, &flags)),
         Some(command) => {
             submission.conf.extend(submission.foreign.kerberos_settings());
             if let Some(deployment) = Deployment::of(&common, &mut submission)? {
@@ -183,6 +190,9 @@ fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
 
 fn submit(common: Common, mut submission: Submission, started: Instant) -> Result<Exit, Failure> {
     shadow::check_place_of_flag(&submission)?;
+    if preliminary_settings(&common, &submission).is_ok_and(|settings| settings.spec.runs_on_spark()) {
+        submission.foreign.leave_to_spark(&mut submission.conf);
+    }
     let mut ignored_flags = submission.foreign.check(submission.is_jar())?;
     submission.conf.extend(submission.foreign.kerberos_settings());
 
@@ -261,6 +271,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
             settings.default_to_local();
         }
         settings.follow_spark_command(&submission, sources)?;
+        settings.check_combinations(&submission, &application)?;
         Ok::<_, Failure>(settings)
     };
     let (mut settings, mut for_s3_warehouse) = (resolve(&sources)?, None);
@@ -385,7 +396,7 @@ fn follow_file_settings(common: &Common, submission: &mut Submission) -> Result<
     let Sources { file, defaults, .. } = written_sources(common, submission)?;
     let properties = [defaults, file].concat();
 
-    if submission.is_jar() {
+    if submission.is_jar() || submission.foreign.is_for_spark {
         submission.conf.extend(submission.foreign.jvm_settings());
         if let Some(jars) = properties.iter().rfind(|property| property.key == "spark.jars") {
             submission.foreign.default_jars(&jars.value, &submission.conf);

@@ -1,6 +1,7 @@
-//! `spark-submit`, `spark-sql` and `pyspark`: this program under Spark's names. Pure: their command lines become `submit`'s.
+//! `spark-submit`, `spark-sql`, `pyspark` and `spark-shell`: this program under Spark's names. Pure: their command lines become `submit`'s.
 
 use crate::exit::Failure;
+use firesteel_common::pyspark::{HIVE_VARIABLES, hive_setting};
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
@@ -13,10 +14,13 @@ pub enum SparkCommand {
     Submit,
     Sql,
     PySpark,
+    ScalaShell,
 }
 
 impl SparkCommand {
     pub const NAMES: [&str; 3] = ["spark-submit", "spark-sql", "pyspark"];
+    /// It needs the user's own Spark, whose command of this name may stay.
+    pub const SCALA_SHELL: &str = "spark-shell";
 
     /// By the name that the program was started under.
     pub fn called(program: &OsStr) -> Option<Self> {
@@ -25,9 +29,25 @@ impl SparkCommand {
             "spark-submit" | "spark2-submit" | "spark3-submit" => Some(Self::Submit),
             "spark-sql" => Some(Self::Sql),
             "pyspark" => Some(Self::PySpark),
+            Self::SCALA_SHELL => Some(Self::ScalaShell),
             _ => None,
         }
     }
+}
+
+/// The arguments of `spark-shell` as those of `submit`. The files of `-i` and `-I` are for Scala's REPL.
+pub fn scala_shell_arguments(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
+    let mut arguments = arguments.into_iter();
+    let mut own: Vec<OsString> = vec!["--conf".into(), "firesteel.engine=spark".into()];
+    let mut of_repl: Vec<OsString> = vec!["--".into()];
+    while let Some(argument) = arguments.next() {
+        if argument == "-i" || argument == "-I" {
+            of_repl.extend([argument].into_iter().chain(arguments.next()));
+        } else {
+            own.push(argument);
+        }
+    }
+    [own, of_repl].concat()
 }
 
 /// The arguments of `spark-sql`, without the program's name, as those of `submit`.
@@ -51,15 +71,9 @@ pub fn sql_arguments(arguments: impl IntoIterator<Item = OsString>) -> Result<Ve
             "-f" => file = Some(value()?),
             "-S" | "--silent" => translated.push("--quiet".into()),
             "-H" => translated.push("--help".into()),
-            "-d" | "--define" | "--hivevar" => translated.extend(setting("spark.hivevar.", value()?)),
+            "-d" | "--define" | "--hivevar" => translated.extend(setting(HIVE_VARIABLES, value()?)),
             "--hiveconf" => {
-                let value = value()?;
-                let prefix = match value.to_string_lossy().split('.').next() {
-                    Some("spark") => "",
-                    Some("hive") => "spark.hadoop.",
-                    _ => "spark.hivevar.",
-                };
-                translated.extend(setting(prefix, value));
+                translated.extend(["--conf".into(), hive_setting(&value()?.to_string_lossy()).into()])
             }
             "--database" => translated.extend(setting("spark.cli.database=", value()?)),
             "-i" => {

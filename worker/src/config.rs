@@ -94,6 +94,10 @@ pub struct Args {
     #[arg(long, env = "FIRESTEEL_WORKER_PYTHON", value_name = "PATH")]
     pub python: Option<PathBuf>,
 
+    /// A Spark for applications with firesteel.engine=spark; may be repeated [default: that of a full PySpark in --python]
+    #[arg(long, env = "FIRESTEEL_WORKER_SPARK_HOME", value_name = "DIR", value_delimiter = ':', value_parser = parse_spark_home)]
+    pub spark_home: Vec<String>,
+
     /// Port of the worker's web page; 0 takes any free one [default: 8081, or any free one if that is taken]
     #[arg(long, env = "FIRESTEEL_WORKER_WEBUI_PORT", value_name = "PORT")]
     pub webui_port: Option<u16>,
@@ -303,6 +307,11 @@ fn read_properties(path: &Path) -> Result<BTreeMap<String, String>, ArgsError> {
     Ok(found)
 }
 
+fn parse_spark_home(text: &str) -> Result<String, &'static str> {
+    let home = std::fs::canonicalize(text).ok().filter(|home| home.join("bin/spark-submit").is_file());
+    Ok(home.ok_or("this is no directory with Spark's bin/spark-submit")?.display().to_string())
+}
+
 /// What the daemon runs with.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
@@ -312,6 +321,8 @@ pub struct Config {
     /// `None`: any free ones.
     pub executor_ports: Option<PortRange>,
     pub python: Option<PathBuf>,
+    /// Absolute paths.
+    pub spark_homes: Vec<String>,
     pub webui_port: WebuiPort,
     pub capacity: Resources,
     pub labels: BTreeMap<String, String>,
@@ -450,6 +461,7 @@ impl Config {
             port: args.port,
             executor_ports: args.executor_ports,
             python: args.python.clone(),
+            spark_homes: args.spark_home.clone(),
             webui_port: args.webui_port.map_or(WebuiPort::Default, WebuiPort::Given),
             capacity: Resources::new(cores, args.memory.map_or(default.memory_mib, MemorySize::mib)),
             labels: args.label.iter().cloned().collect(),

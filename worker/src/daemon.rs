@@ -193,10 +193,13 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
         master_url: config.masters.clone(),
         masters: masters.clone(),
         authorities: security.as_ref().map(|own| own.authorities.clone()),
-        environment: match config.is_dedicated {
-            true => variables.collect(),
-            false => crate::environment::inherited(variables, &config.pass_env),
-        },
+        environment: crate::environment::with_spark_homes(
+            match config.is_dedicated {
+                true => variables.collect(),
+                false => crate::environment::inherited(variables, &config.pass_env),
+            },
+            &config.spark_homes,
+        ),
         start_timeout: START_TIMEOUT,
         ready_timeout: READY_TIMEOUT,
         end_timeout: adoption::END_TIMEOUT,

@@ -2,6 +2,7 @@
 
 use firesteel_common::machine_identity::{self, VARIABLES as IDENTITY};
 use firesteel_common::names_a_secret;
+use firesteel_common::real_spark::HOMES_VARIABLE;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -51,6 +52,15 @@ pub fn inherited(all: impl Iterator<Item = (String, String)>, named: &[String]) 
         tracing::warn!("--pass-env names the token file {}, which is not there", path.display());
     }
     kept
+}
+
+pub fn with_spark_homes(mut environment: Variables, homes: &[String]) -> Variables {
+    environment.extend((!homes.is_empty()).then(|| (HOMES_VARIABLE.to_owned(), homes.join(":"))));
+    environment
+}
+
+pub fn spark_homes(environment: &Variables) -> impl Iterator<Item = PathBuf> {
+    environment.get(HOMES_VARIABLE).into_iter().flat_map(std::env::split_paths)
 }
 
 /// As settings, which a program of an older release follows, too.

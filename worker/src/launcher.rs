@@ -535,6 +535,8 @@ async fn prepare(context: &Context, mut launch: Launch, record: &LaunchRecord) -
         // The worker runs its Python at each start, and other users' scripts run in it: no payload may change it.
         let mut python = context.python().await.prefixes;
         python.retain(|prefix| prefix.parent().is_some());
+        // The same holds for its Sparks.
+        python.extend(environment::spark_homes(&context.environment));
         sandbox.files.programs.extend(python.iter().cloned());
         sandbox.files.readable.extend(python);
         sandbox.files.readable.extend(environment::token_paths(&context.environment));

@@ -9,6 +9,7 @@ mod access;
 mod application;
 mod authority;
 mod directory;
+mod gateway;
 mod listener;
 mod open_connections;
 mod socket;
@@ -23,6 +24,7 @@ pub use directory::{
     WorkerSecurity, add_token, add_token_by_hash, init, list_tokens, made_with, renew, revoke_token,
     set_owners, user_files,
 };
+pub use gateway::{BasicLogin, GatewayError, GatewayListener, is_from_a_browser};
 pub use listener::{Caller, Listener};
 pub use open_connections::raise_open_files_limit;
 pub use socket::Socket;

@@ -14,6 +14,13 @@ pub enum Dialect {
     Spark,
 }
 
+/// What runs a PySpark script or a jar.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EngineKind {
+    Firesteel,
+    Spark,
+}
+
 macro_rules! table {
     (
         submission { $($sid:ident: $stype:ty = $sof:expr, $sname:literal, $flag:literal, $variable:literal, $sdefault:literal, $smeaning:literal;)* }
@@ -80,6 +87,9 @@ table! {
         SUPERVISE: bool = FLAG,
             "firesteel.driver.supervise", "--supervise", "", "false",
             "Start the driver again when its process dies (cluster mode); as an attempt may be repeated, the result is copied here only once the application has ended";
+        KILL_ON_EXIT: bool = FLAG,
+            "firesteel.submit.killOnExit", "", "", "false",
+            "Kill a cluster-mode application when the command that waits for it is ended; true in Airflow's tasks where a standing cluster stands in for YARN or Kubernetes";
     }
     // Type, reader, name, default, meaning.
     others {
@@ -229,6 +239,21 @@ table! {
             },
             Engine, "firesteel.sql.dialect", "firesteel",
             "the SQL that a script is written in; its first statement may SET it, too";
+        ENGINE: EngineKind = Type {
+                words: "firesteel or spark",
+                example: "spark",
+                read: |text| match text.to_ascii_lowercase().as_str() {
+                    "firesteel" => Some(EngineKind::Firesteel),
+                    "spark" => Some(EngineKind::Spark),
+                    _ => None,
+                },
+            },
+            Engine, "firesteel.engine", "firesteel",
+            "what runs a PySpark script or a jar; spark is your own Spark, which needs Java and is no faster here";
+        SPARK_HOME: String = Type { words: "a path", example: "/opt/spark", ..TEXT }, Engine, "firesteel.spark.home",
+            "SPARK_HOME, else the worker's --spark-home, else a full PySpark",
+            "the Spark that firesteel.engine=spark runs";
+        SPARK_EXECUTOR: String = TEXT, Engine, "firesteel.executor.sparkSecretOrders", "", "";
         PYTHON: String = Type { words: "a path", example: "./env/bin/python", ..TEXT }, Engine, "firesteel.pyspark.python",
             "python3, in cluster mode the worker's",
             "the Python that runs a PySpark script; also spark.pyspark.python and PYSPARK_PYTHON";

@@ -22,7 +22,7 @@ use std::sync::Arc;
 /// During a rolling upgrade masters of two builds run side by side, and each must be able to apply whatever is committed.
 /// So a command of a newer level may only be proposed once [`ClusterState::feature_level`] says so, and the state says so
 /// once every member's build knows that level ([`crate::feature_level_to_set`]).
-pub const FEATURE_LEVEL: u32 = 17;
+pub const FEATURE_LEVEL: u32 = 18;
 /// What 0.1.0 knows, the oldest build whose data are read and which may run beside this one. A cluster is below it only until its first
 /// masters have said what they know; what a log has from that moment must come out the same again.
 pub const BASE_LEVEL: u32 = 4;
@@ -54,6 +54,8 @@ pub const JARS_LEVEL: u32 = 15;
 pub const WORKER_PATHS_LEVEL: u32 = 16;
 /// From this level on an application may leave workers out.
 pub const EXCLUSIONS_LEVEL: u32 = 17;
+/// From this level on an application may run on the user's own Spark, and its driver may download its files.
+pub const GATEWAYS_LEVEL: u32 = 18;
 
 /// The replicated state. Cloning copies pointers; it serialises the same on every master.
 ///

@@ -1,5 +1,6 @@
 //! What people do to applications and workers, by whichever way they ask: gRPC, pages or HTTP. Each is written into the audit trail.
 
+use crate::access::Access;
 use crate::artifacts::ArtifactError;
 use crate::audit::By;
 use crate::cluster::{Cluster, find, now_ms, rejected, status};
@@ -10,12 +11,16 @@ use crate::services::artifact_status;
 use firesteel_common::settings::WORKING_DIRECTORY;
 use firesteel_common::{ApplicationId, ApplicationSpec, DeployMode, Program, Secret, with_hint};
 use firesteel_master_core::{
-    ClusterState, Command, JARS_LEVEL, MAX_ACTIVE_APPLICATIONS, Outcome, PYSPARK_LEVEL, QUEUES_LEVEL,
-    Rejection, SESSIONS_LEVEL, TIME_LIMIT_LEVEL, WORKER_PATHS_LEVEL, Worker,
+    ClusterState, Command, GATEWAYS_LEVEL, JARS_LEVEL, MAX_ACTIVE_APPLICATIONS, Outcome, PYSPARK_LEVEL,
+    QUEUES_LEVEL, Rejection, SESSIONS_LEVEL, TIME_LIMIT_LEVEL, WORKER_PATHS_LEVEL, Worker,
 };
+use firesteel_proto::channel::{self, Credentials};
+use firesteel_proto::masters::not_leader;
 use firesteel_proto::refusal::refused;
-use firesteel_proto::v1::Reason;
+use firesteel_proto::v1::client_client::ClientClient;
+use firesteel_proto::v1::{KillApplicationRequest, Reason};
 use std::sync::Arc;
+use std::time::Duration;
 use tonic::{Code, Status};
 
 const MAX_USER_BYTES: usize = 256;
@@ -81,6 +86,32 @@ pub async fn submit(
     if cluster.security().is_some() {
         by.name().clone_into(&mut spec.user);
     }
+    submit_audited(cluster, by, spec, key, ticket).await
+}
+
+/// As [`submit`], for Spark's `--proxy-user`: the application is that user's, with their queues, grants and bill.
+pub async fn submit_for(
+    cluster: &Cluster,
+    by: &By,
+    spec: ApplicationSpec,
+    key: String,
+    ticket: u64,
+) -> Result<Submitted, Status> {
+    if cluster.security().is_some() && spec.user != by.name() && !by.principal.may(Access::Admin) {
+        let message = format!("{} may not submit for another user", by.name());
+        cluster.audit().refused(by, "submit", &spec.name, &message);
+        return Err(status(Code::PermissionDenied, message, "a proxy user needs an admin's token"));
+    }
+    submit_audited(cluster, by, spec, key, ticket).await
+}
+
+async fn submit_audited(
+    cluster: &Cluster,
+    by: &By,
+    spec: ApplicationSpec,
+    key: String,
+    ticket: u64,
+) -> Result<Submitted, Status> {
     let name = spec.name.clone();
     let submitted = submit_unseen(cluster, spec, key, ticket).await;
     // Its id says more than its name, where it has got one.
@@ -149,6 +180,12 @@ pub(crate) async fn check_launchable(cluster: &Cluster, spec: &ApplicationSpec) 
     if spec.program().is_some_and(Program::has_worker_paths) {
         level::require(cluster, WORKER_PATHS_LEVEL, "local: URIs").await?;
     }
+    if spec.program().is_some_and(Program::has_fetched_files) {
+        level::require(cluster, GATEWAYS_LEVEL, "files at URLs").await?;
+    }
+    if spec.runs_on_spark() {
+        level::require(cluster, GATEWAYS_LEVEL, "applications on Spark").await?;
+    }
     if spec.kind.is_interactive() {
         level::require(cluster, SESSIONS_LEVEL, "notebooks and shells").await?;
     }
@@ -213,6 +250,42 @@ fn differences(known: &ApplicationSpec, new: &ApplicationSpec) -> String {
 /// Kills the application that `id` (or a piece of it) names; its full id.
 pub async fn kill(cluster: &Cluster, by: &By, id: &str) -> Result<String, Status> {
     by.does(cluster.audit(), "kill", id, kill_unseen(cluster, by, id, by.name())).await
+}
+
+/// As [`kill`], on any master: one that does not lead asks the leader, with the caller's `token`. It waits out an election.
+pub async fn kill_through_leader(
+    cluster: &Cluster,
+    by: &By,
+    token: Option<&str>,
+    id: &str,
+) -> Result<(), Status> {
+    const ATTEMPTS: u32 = 40;
+    const PAUSE: Duration = Duration::from_millis(250);
+
+    let attempt = async || {
+        let leader = cluster.published().borrow().leader_id.filter(|id| *id != cluster.member_id());
+        let Some(leader) = leader.and_then(|id| cluster.addresses().get(id)) else {
+            return kill(cluster, by, id).await.map(drop);
+        };
+        let tls = cluster.security().map(|security| security.to_leader.clone());
+        let credentials = Credentials { tls, token: token.map(Secret::new) };
+        let channel = channel::connect(&leader.client, &credentials).await;
+        let channel = channel.map_err(|error| Status::unavailable(error.to_string()))?;
+        let request = KillApplicationRequest {
+            application_id: id.to_owned(),
+            user: by.name().to_owned(),
+            is_timeout: false,
+        };
+        ClientClient::new(channel).kill_application(request).await.map(drop)
+    };
+    for _ in 1..ATTEMPTS {
+        match attempt().await {
+            Err(why) if why.code() == Code::Unavailable || not_leader(&why).is_some() => {}
+            outcome => return outcome,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    attempt().await
 }
 
 /// As [`kill`], for a submitter whose clock has reached the time limit before the leader's.

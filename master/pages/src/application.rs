@@ -156,7 +156,11 @@ fn facts(view: &View, app: &Application) -> Markup {
         dl.facts {
             (fact("User", html! { span.name { (spec.user) } }))
             @if !app.queue.is_empty() { (fact("Queue", html! { a href="/queues" { (app.queue) } })) }
+            @if spec.kind.uses_spark_connect() {
+                (fact("Engine", html! { @if spec.runs_on_spark() { "Apache Spark" } @else { "Firesteel" } }))
+            }
             @match spec.program() {
+                Some(_) if spec.kind.is_interactive() && spec.kind.is_jar() => (fact("Shell", html! { code { (spec.resource) } })),
                 Some(_) if spec.kind.is_interactive() => (fact("PySpark session", html! { code { (spec.resource) } })),
                 Some(program) => (fact(if spec.kind.is_pyspark() { "PySpark script" } else if spec.kind.is_jar() { "Jar" } else { "Program" }, html! { code { (program.name) } })),
                 None => (fact("Script", html! { code { (spec.resource) } })),
@@ -214,6 +218,11 @@ pub fn executor_host(view: &View, app: &Application, number: u32) -> Option<Stri
 }
 
 fn jobs(view: &View, app: &Application, page: Option<usize>) -> Markup {
+    if app.spec.runs_on_spark() {
+        return html! {
+            section { h2 { "Statements" } p.note { "Spark runs this application, and tells only its own log about its jobs." } }
+        };
+    }
     let Some(progress) = view.progress(&app.id) else {
         return html! {
             // What needs no executors reports jobs only if it runs any.

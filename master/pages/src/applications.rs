@@ -134,7 +134,7 @@ fn row(view: &View, app: &Application) -> Markup {
         tr id=(app.id) {
             (cell("Application", html! {
                 a.name href=(application_path(&app.id)) { (app.spec.name) }
-                div.id { code { (app.id) } " · " (app.spec.kind.type_name(app.is_cluster_mode())) }
+                div.id { code { (app.id) } " · " (app.spec.kind.type_name(app.is_cluster_mode())) @if app.spec.runs_on_spark() { " on Spark" } }
             }))
             (cell("User", html! { span.name { (app.spec.user) } }))
             @if view.published.state.has_queues() { (cell("Queue", app.queue())) }

@@ -138,6 +138,23 @@ pub fn router(context: WebContext) -> Router {
         .with_state(context)
 }
 
+/// Spark's submission API alone, for the port on which its clients expect it. They may send the token as a password.
+pub fn submissions_router(context: WebContext) -> Router {
+    let as_bearer = async |mut request: axum::extract::Request| {
+        let login = firesteel_security::BasicLogin::of(request.headers());
+        if let Some(Ok(value)) = login.map(|login| format!("Bearer {}", login.password.expose()).parse()) {
+            request.headers_mut().insert(axum::http::header::AUTHORIZATION, value);
+        }
+        request
+    };
+    Router::new()
+        .nest("/v1/submissions", api::submissions::routes())
+        .layer(axum::middleware::from_fn(panics::catch))
+        .layer(axum::middleware::from_fn_with_state(context.clone(), security::guard))
+        .layer(axum::middleware::map_request(as_bearer))
+        .with_state(context)
+}
+
 /// What can be looked at, and be kept up to date by [`live`].
 fn pages(context: &WebContext) -> Router<WebContext> {
     Router::new()

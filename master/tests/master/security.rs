@@ -131,6 +131,7 @@ async fn an_application_is_its_submitters_whoever_it_says() {
             key: "nightly".into(),
             ticket: 0,
             timeout_ms: 0,
+            proxy_user: String::new(),
         };
         master.client().await.submit_application(request).await.map(tonic::Response::into_inner)
     };

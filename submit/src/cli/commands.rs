@@ -206,6 +206,10 @@ pub enum Command {
         #[arg(short, long, value_name = "KEY=VALUE")]
         conf: Vec<String>,
     },
+    /// Serve HiveServer2's protocol, for dbt, Beeline and BI tools; start-thriftserver.sh runs it in the background
+    ThriftServer(Box<crate::gateways::ThriftFlags>),
+    /// Serve Livy's batches; `livy-server start` runs it in the background
+    LivyServer(crate::gateways::GatewayFlags),
     /// The settings that there are, and those that a submission would have
     Config {
         #[command(subcommand)]
@@ -218,7 +222,7 @@ pub enum Command {
     },
     /// The manual page: submit man | man -l -
     Man,
-    /// Install spark-submit, spark-sql and pyspark, as links to this program; those of an installed PySpark stay
+    /// Install spark-submit, spark-sql, pyspark and spark-shell, as links to this program; those of an installed PySpark stay
     SparkCommands {
         /// Where to put them [default: beside submit]
         directory: Option<std::path::PathBuf>,
@@ -362,6 +366,8 @@ impl Command {
             Self::Ui { .. } => "ui",
             Self::Doctor { .. } => "doctor",
             Self::History { .. } => "history",
+            Self::ThriftServer(_) => "thrift-server",
+            Self::LivyServer(_) => "livy-server",
             Self::Config { .. } => "config",
             Self::Completion { .. } => "completion",
             Self::Man => "man",

@@ -37,7 +37,7 @@ submit's: 128 and the number of a signal that ended it. Where that is one of the
     name = "submit",
     version,
     after_help = EXIT_CODES,
-    override_usage = "submit [OPTIONS] SCRIPT.sql\n       submit [OPTIONS] -e \"SELECT …\" | - (standard input) | sql (a shell)\n       submit [OPTIONS] SCRIPT.py [ARGS]… | shell (PySpark's)\n       submit [OPTIONS] PROGRAM [ARGS]…\n       submit [OPTIONS] list | status ID | why ID | logs ID | result ID | wait ID… | kill ID… | hold ID… | resume ID…\n       submit [OPTIONS] usage | prices | queues | standing | workers | masters | ui [ID] | history DIR\n       submit [OPTIONS] doctor | config list | config show | completion SHELL | man | spark-commands",
+    override_usage = "submit [OPTIONS] SCRIPT.sql\n       submit [OPTIONS] -e \"SELECT …\" | - (standard input) | sql (a shell)\n       submit [OPTIONS] SCRIPT.py [ARGS]… | shell (PySpark's)\n       submit [OPTIONS] PROGRAM [ARGS]…\n       submit [OPTIONS] list | status ID | why ID | logs ID | result ID | wait ID… | kill ID… | hold ID… | resume ID…\n       submit [OPTIONS] usage | prices | queues | standing | workers | masters | ui [ID] | history DIR\n       submit [OPTIONS] doctor | config list | config show | completion SHELL | man | spark-commands\n       submit [OPTIONS] thrift-server | livy-server",
     subcommand_help_heading = "Commands",
     disable_help_subcommand = true,
     args_override_self = true,
@@ -163,7 +163,7 @@ pub fn as_spark_command(mut cli: Cli, command: SparkCommand) -> Cli {
     match command {
         SparkCommand::Sql => submission.shell = submission.words.is_empty() && submission.execute.is_none(),
         SparkCommand::PySpark => submission.python_shell = true,
-        SparkCommand::Submit => {}
+        SparkCommand::Submit | SparkCommand::ScalaShell => {}
     }
     cli.command = match cli.command {
         Some(Command::Status { id, .. }) => Some(Command::DriverStatus { id }),

@@ -193,7 +193,7 @@ impl Submission {
 
     /// Whether it is PySpark's shell, a Python's own driver or `spark-sql`, which have no cluster mode.
     pub fn is_attended(&self) -> bool {
-        let is_sparks = matches!(self.spark_command, Some(SparkCommand::Sql | SparkCommand::PySpark));
+        let is_sparks = self.spark_command.is_some_and(|command| command != SparkCommand::Submit);
         is_sparks || self.python_shell || self.words == [crate::application::GATEWAY]
     }
 
@@ -224,35 +224,32 @@ pub struct ForeignFlags {
     driver_class_path: Option<OsString>,
     #[arg(long, hide = true)]
     driver_library_path: Option<OsString>,
-    #[arg(long, hide = true)]
-    proxy_user: Option<OsString>,
+    /// Submit as this user, with their queues, grants and bill; with security only an admin may
+    #[arg(long, value_name = "NAME")]
+    pub proxy_user: Option<String>,
     #[arg(long, hide = true)]
     principal: Option<OsString>,
     #[arg(long, hide = true)]
     keytab: Option<OsString>,
     #[arg(long, hide = true)]
     remote: Option<OsString>,
+    /// Set where the user's own Spark runs the application, which needs all of its jars.
+    #[arg(skip)]
+    pub is_for_spark: bool,
 }
 
 impl ForeignFlags {
-    /// Refuses those whose loss would change what runs, or as whom. Returns the others that were given, which are ignored.
+    /// Refuses those whose loss would change what runs. Returns the others that were given, which are ignored.
     pub fn check(&self, is_jar: bool) -> Result<Vec<String>, Failure> {
-        const USER: &str = "an application belongs to the user whose token submits it\nhint: --security-dir names another token";
-
         if self.class.is_some() && !is_jar {
             return Err(Failure::usage("--class is for a jar").hint("submit --class NAME APPLICATION.jar"));
         }
 
-        let refused = [
-            ("proxy-user", &self.proxy_user, USER),
-            (
-                "remote",
-                &self.remote,
-                "a client of Spark Connect is not submitted\nhint: SPARK_REMOTE=sc://… python SCRIPT.py",
-            ),
-        ];
-        if let Some((flag, _, why)) = refused.iter().find(|(_, given, _)| given.is_some()) {
-            return Err(Failure::usage(format!("--{flag} means nothing here: {why}")));
+        if self.remote.is_some() {
+            return Err(Failure::usage(
+                "--remote means nothing here: a client of Spark Connect is not submitted",
+            )
+            .hint("SPARK_REMOTE=sc://… python SCRIPT.py"));
         }
         let ignored = [
             ("--exclude-packages", self.exclude_packages.is_some()),
@@ -263,6 +260,22 @@ impl ForeignFlags {
         ];
         let given = ignored.iter().filter(|(_, is_given)| *is_given);
         Ok(given.map(|(flag, _)| (*flag).to_owned()).collect())
+    }
+
+    /// For `firesteel.engine=spark`: turns the flags that only Spark follows into its settings.
+    pub fn leave_to_spark(&mut self, conf: &mut Vec<String>) {
+        self.is_for_spark = true;
+        let flags = [
+            ("jars.packages", &mut self.packages),
+            ("jars.excludes", &mut self.exclude_packages),
+            ("jars.repositories", &mut self.repositories),
+            ("driver.extraJavaOptions", &mut self.driver_java_options),
+            ("driver.extraClassPath", &mut self.driver_class_path),
+            ("driver.extraLibraryPath", &mut self.driver_library_path),
+        ];
+        for (name, value) in flags {
+            conf.extend(value.take().map(|value| format!("spark.{name}={}", value.to_string_lossy())));
+        }
     }
 
     /// `--principal` and `--keytab`, as arguments of `--conf`.
@@ -307,7 +320,9 @@ impl ForeignFlags {
     fn libraries(&self, conf: &[String]) -> Vec<String> {
         let lists = [&self.jars, &self.packages].into_iter().flatten().map(|list| list.to_string_lossy());
         let of_conf = conf.iter().filter_map(|pair| {
-            pair.strip_prefix("spark.jars.packages=").or(pair.strip_prefix("spark.jars="))
+            pair.strip_prefix("spark.jars.packages=")
+                .filter(|_| !self.is_for_spark)
+                .or(pair.strip_prefix("spark.jars="))
         });
         let lists = Vec::from_iter(lists.chain(of_conf.map(Into::into))).join(",");
         lists.split(',').map(str::trim).filter(|library| !library.is_empty()).map(str::to_owned).collect()
@@ -315,15 +330,25 @@ impl ForeignFlags {
 
     /// Those that are sent along. A jar may call a JDBC driver itself, which a script cannot.
     pub fn local_jars(&self, conf: &[String], is_jar: bool) -> Vec<PathBuf> {
-        let needed = self.libraries(conf).into_iter().filter(|library| is_jar || !is_built_in(library));
-        needed.filter_map(|library| local_jar(&library, is_jar)).collect()
+        let needs_all = is_jar || self.is_for_spark;
+        let needed = self.libraries(conf).into_iter().filter(|library| needs_all || !is_built_in(library));
+        needed.filter_map(|library| local_jar(&library, needs_all)).collect()
+    }
+
+    /// The absolute paths of the jars on this machine, for `spark.jars`. A driver that sees them finds JDBC drivers there.
+    pub fn jar_paths(&self) -> Option<String> {
+        let paths =
+            self.jars().into_iter().filter_map(|jar| std::path::absolute(local_jar(&jar, false)?).ok());
+        let paths = Vec::from_iter(paths.map(|path| path.display().to_string()));
+        (!paths.is_empty()).then(|| paths.join(","))
     }
 
     /// One for each jar or package that is neither built in nor sent along.
     pub fn warnings(&self, conf: &[String], kind: &ApplicationKind) -> Vec<String> {
         let libraries = self.libraries(conf);
-        let is_sent =
-            |library: &str| kind.uses_spark_connect() && local_jar(library, kind.is_jar()).is_some();
+        let is_sent = |library: &str| {
+            local_jar(library, kind.is_jar() || self.is_for_spark).is_some() && kind.needs_executors()
+        };
         let unknown = libraries.iter().filter(|library| !is_built_in(library) && !is_sent(library));
 
         // The rest of an address may hold a password.

@@ -65,7 +65,11 @@ fn row(status: &ApplicationStatus, now_ms: u64) -> Vec<String> {
     vec![
         one_line(&status.application_id),
         shorten(&one_line(&spec.name), 30),
-        json::application_type(&spec).to_owned(),
+        format!(
+            "{}{}",
+            json::application_type(&spec),
+            if json::engine(&spec) == "spark" { " on Spark" } else { "" }
+        ),
         shorten(&one_line(&spec.user), 16),
         state_name(status.state()).to_owned(),
         status.exit_code.map(|code| code.to_string()).unwrap_or_default(),

@@ -85,6 +85,8 @@ pub async fn run(command: Command, url: MasterUrl, security: Security, quiet: bo
         Command::Source { .. }
         | Command::Sync { .. }
         | Command::History { .. }
+        | Command::ThriftServer(_)
+        | Command::LivyServer(_)
         | Command::Config { .. }
         | Command::Completion { .. }
         | Command::Man

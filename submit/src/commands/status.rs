@@ -124,6 +124,7 @@ fn render(status: &ApplicationStatus, now_ms: u64) -> String {
         }
         None => field("script", one_line(&spec.resource)),
     }
+    field("engine", if json::engine(&spec) == "spark" { "Apache Spark" } else { "" }.to_owned());
     field("exit code", status.exit_code.map(|code| code.to_string()).unwrap_or_default());
     let supervised = if spec.supervise { ", supervised" } else { "" };
     field(

@@ -124,6 +124,8 @@ impl Deployment {
         let spec = &self.settings.spec;
         let given = [
             ("--shadow", submission.shadow.directory.is_some()),
+            ("--proxy-user", submission.foreign.proxy_user.is_some()),
+            ("firesteel.engine=spark", spec.runs_on_spark()),
             ("--every", submission.every.is_some()),
             ("--always", submission.always),
             ("--at or --after", spec.is_deferred()),

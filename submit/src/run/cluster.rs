@@ -1,5 +1,6 @@
 //! Cluster mode: ship the application, then watch and copy. The driver lives under a worker and does not need us.
 
+use super::kill_on_exit::Watchdog;
 use super::submission::{repetition_hint, submit};
 use super::{
     Interrupts, Run, end_verb, incomplete, is_about_the_process, next_redraw, outcome, report_sight,
@@ -50,10 +51,20 @@ pub async fn run(run: &Run, reporter: &mut Reporter, interrupts: &mut Interrupts
         }
         return Ok(Exit::Success);
     }
+    let watchdog = kills_on_exit(run).then(|| Watchdog::start(run, &id)).transpose()?;
     let mut wait = Wait::new(run, run.cluster("cluster mode")?, id, reporter);
     let result = wait.until_the_end(reporter, interrupts).await;
     reporter.clear();
+    if let Some(watchdog) = watchdog.filter(|_| result.is_ok()) {
+        watchdog.dismiss();
+    }
     result
+}
+
+/// Airflow would ask YARN or Kubernetes to kill the job, which know nothing of it.
+fn kills_on_exit(run: &Run) -> bool {
+    let is_airflows = || std::env::var_os("AIRFLOW_CTX_TASK_ID").is_some();
+    run.settings.kill_on_exit.unwrap_or_else(|| run.settings.instead_of.is_some() && is_airflows())
 }
 
 type LogCopy = Pin<Box<dyn Future<Output = Result<(), Failure>>>>;
@@ -118,6 +129,10 @@ impl<'a> Wait<'a> {
                 () = interrupts.recv() => {
                     reporter.clear();
                     let id = &self.id;
+                    if kills_on_exit(self.run) {
+                        self.run.kill(id, false).await?;
+                        return Err(Failure::new(Exit::Interrupted, format!("interrupted; {id} was killed")));
+                    }
                     reporter.note(&crate::display::hint(&format!(
                         "detached: {id} goes on in the cluster\n  see how it is doing: submit status {id}\n  \
                          read its output:      submit logs {id} -f\n  end it:               submit kill {id}"

@@ -7,6 +7,7 @@ mod driver;
 mod dry_run;
 pub mod engine_call;
 pub mod kerberos;
+mod kill_on_exit;
 mod local;
 mod presence;
 mod scratch;
@@ -16,6 +17,7 @@ mod submission;
 pub use cloud_logins::{Use, add_aws};
 pub use driver::engine;
 pub use scratch::Scratch;
+pub use submission::check_understood;
 
 use crate::application::Application;
 use crate::containers::DriverContainer;
@@ -30,7 +32,7 @@ use crate::spark_commands::SparkCommand;
 use crate::user;
 use driver::Driver;
 use firesteel_common::settings::{CLUSTER_WAREHOUSE, Property, WORKING_DIRECTORY};
-use firesteel_common::{Authorities, DeployMode, redacted_value};
+use firesteel_common::{Authorities, DeployMode, real_spark, redacted_value};
 use firesteel_proto::v1::{
     ApplicationState, ApplicationStatus, KillApplicationRequest, SubmitApplicationResponse,
 };
@@ -301,6 +303,7 @@ impl Run {
             let names = ignored.join(", ");
             reporter.note(&format!("ignored, as it has no equivalent here: {}", display::one_line(&names)));
         }
+        self.warn_of_listeners();
         // A setting of HDFS travels under two names.
         let travelling = self.settings.travelling.iter();
         let warnings =
@@ -321,6 +324,31 @@ impl Run {
                 let value = redacted_value(key, value);
                 reporter.note(&format!("{key} = {} ({origin})", display::one_line(&value)));
             }
+        }
+    }
+
+    /// Tools beside Spark wait for what these settings produce.
+    fn warn_of_listeners(&self) {
+        let spec = &self.settings.spec;
+        if spec.runs_on_spark() {
+            return;
+        }
+
+        let listeners =
+            spec.conf.get("spark.extraListeners").map_or("", String::as_str).split(',').map(str::trim);
+        let unloaded =
+            Vec::from_iter(listeners.filter(|name| !name.is_empty() && !name.starts_with("io.openlineage.")));
+        if !unloaded.is_empty() {
+            let names = display::one_line(&unloaded.join(", "));
+            crate::exit::warn(&format!("spark.extraListeners are not loaded: {names}"), real_spark::WAY_OUT);
+        }
+        let has_event_log =
+            spec.conf.get("spark.eventLog.enabled").is_some_and(|on| on.eq_ignore_ascii_case("true"));
+        if has_event_log && self.containers.is_none() && !self.quiet {
+            crate::exit::warn(
+                "spark.eventLog.enabled writes no event log here",
+                "a cluster keeps the history itself, and shows it on its pages",
+            );
         }
     }
 

@@ -96,14 +96,27 @@ fn timeout_ms(run: &Run) -> u64 {
 /// An older leader would take a jar for a PySpark script.
 const JARS_LEVEL: u32 = 15;
 const WORKER_PATHS_LEVEL: u32 = 16;
+const GATEWAYS_LEVEL: u32 = 18;
 
 /// A leader of 0.1.0 would take a PySpark script for a program, and start at once what has a time.
-fn check_understood(spec: &ApplicationSpec, leader: &Leader) -> Result<(), Status> {
+pub fn check_understood(spec: &ApplicationSpec, has_proxy_user: bool, leader: &Leader) -> Result<(), Status> {
     let unknown = spec.kind.is_pyspark().then_some("PySpark").or_else(|| spec.scheduling_setting());
     let jars = (spec.kind.is_jar() && leader.feature_level < JARS_LEVEL).then_some("jars");
     let has_worker_paths = spec.program().is_some_and(Program::has_worker_paths);
     let uris = (has_worker_paths && leader.feature_level < WORKER_PATHS_LEVEL).then_some("local: URIs");
-    match unknown.filter(|_| leader.feature_level == 0).or(jars).or(uris) {
+    let of_gateways = [
+        (has_proxy_user, "proxy users"),
+        (spec.runs_on_spark(), "firesteel.engine"),
+        (spec.program().is_some_and(Program::has_fetched_files), "files at URLs"),
+    ];
+    let of_gateways =
+        of_gateways.into_iter().find(|(is_used, _)| *is_used && leader.feature_level < GATEWAYS_LEVEL);
+    match unknown
+        .filter(|_| leader.feature_level == 0)
+        .or(jars)
+        .or(uris)
+        .or(of_gateways.map(|(_, what)| what))
+    {
         Some(what) => Err(Status::failed_precondition(with_hint(
             format!("the master at {} is of an older build, which does not know {what}", leader.address),
             "it is taken once all masters have the new build",
@@ -190,7 +203,8 @@ impl<'a> Submission<'a> {
 
     /// Says everything to one master that it needs to hear.
     async fn attempt(&mut self, leader: &Leader) -> Result<SubmitApplicationResponse, Status> {
-        check_understood(&self.run.settings.spec, leader)?;
+        let settings = &self.run.settings;
+        check_understood(&settings.spec, settings.has_proxy_user, leader)?;
         let mut client = master::client(leader);
         let mut uploaded = false;
         loop {
@@ -203,6 +217,7 @@ impl<'a> Submission<'a> {
                 key: self.run.key.clone(),
                 ticket: self.ticket,
                 timeout_ms: timeout_ms(self.run),
+                proxy_user: if settings.has_proxy_user { spec.user } else { String::new() },
             };
             match client.submit_application(request).await {
                 Ok(answer) => return Ok(answer.into_inner()),

@@ -1,7 +1,9 @@
 //! `--master yarn` and `k8s://…`. They stand for a standing cluster if the operator has named one, and otherwise for [`crate::containers`].
 
 use crate::exit::Failure;
+use firesteel_common::pyspark::DRIVER_ENV;
 use firesteel_common::settings::{KUBERNETES_MASTER, Setting, YARN_MASTER};
+use std::collections::BTreeMap;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OtherManager {
@@ -50,9 +52,26 @@ impl OtherManager {
         ))
     }
 
+    /// Before the name of a variable of a cluster-mode driver.
+    pub fn driver_variables(self) -> &'static str {
+        match self {
+            Self::Yarn => "spark.yarn.appMasterEnv.",
+            Self::Kubernetes => "spark.kubernetes.driverEnv.",
+        }
+    }
+
     /// Settings of that manager, which have no effect on a standing cluster.
     pub fn ignores(self, key: &str) -> bool {
         key.starts_with(if self == Self::Yarn { "spark.yarn." } else { "spark.kubernetes." })
             && key != self.wait_setting()
+            && !key.starts_with(self.driver_variables())
     }
+}
+
+/// Repeats the settings that begin with `prefix` under the names by which a driver finds its variables.
+pub fn add_driver_variables(conf: &mut BTreeMap<String, String>, prefix: &str) {
+    let renamed = |(key, value): (&String, &String)| {
+        Some((format!("{DRIVER_ENV}{}", key.strip_prefix(prefix)?), value.clone()))
+    };
+    conf.extend(Vec::from_iter(conf.iter().filter_map(renamed)));
 }

@@ -13,16 +13,19 @@ mod tests;
 
 pub use aws::environment as aws_environment;
 pub use local::Machine;
-pub use managers::OtherManager;
+pub use managers::{OtherManager, add_driver_variables};
 pub use sources::{Sources, environment, parse_conf, parse_properties};
 
+use crate::application::Application;
 use crate::cli::{Common, DeployModeArg, ResultFormat, Submission};
 use crate::exit::Failure;
 use crate::spark_commands::SparkCommand;
 use firesteel_common::local::LocalMaster;
 use firesteel_common::settings::{self, Property};
 use firesteel_common::submission::{Resolved, Submission as Wanted};
-use firesteel_common::{ApplicationKind, ApplicationSpec, DeployMode, MasterUrl, MemorySize, OutputFormat};
+use firesteel_common::{
+    ApplicationKind, ApplicationSpec, DeployMode, MasterUrl, MemorySize, OutputFormat, hadoop,
+};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -37,7 +40,11 @@ pub struct Settings {
     pub security_dir: Option<String>,
     /// Its files are still to be uploaded.
     pub spec: ApplicationSpec,
+    /// Whether the specification's user is that of `--proxy-user`.
+    pub has_proxy_user: bool,
     pub detach: bool,
+    /// `None` unless it is said.
+    pub kill_on_exit: Option<bool>,
     pub timeout: Option<Duration>,
     /// The calendar of a standing application.
     pub every: Option<String>,
@@ -96,8 +103,28 @@ impl Settings {
             }
             Some(SparkCommand::Sql) => Err(Failure::usage("spark-sql runs in client mode")
                 .hint("submit --dialect spark --deploy-mode cluster runs a script under a worker")),
-            Some(SparkCommand::PySpark) | None => Ok(()),
+            Some(SparkCommand::PySpark | SparkCommand::ScalaShell) | None => Ok(()),
         }
+    }
+
+    /// Refuses what would run as another user, or on another engine, than was asked for.
+    pub fn check_combinations(&self, flags: &Submission, application: &Application) -> Result<(), Failure> {
+        let conf = &self.spec.conf;
+        let on_spark = self.spec.runs_on_spark();
+        let has_kerberos = hadoop::hdfs_needs_kerberos(conf) || hadoop::metastore_needs_kerberos(conf);
+        let refused = [
+            (
+                self.has_proxy_user && (self.every.is_some() || self.always),
+                "--proxy-user cannot go with --every or --always",
+            ),
+            (self.has_proxy_user && has_kerberos, "--proxy-user cannot log in with Kerberos as that user"),
+            (on_spark && flags.shadow.directory.is_some(), "a shadow run cannot divert what Spark writes"),
+            (
+                on_spark && application.is_gateway(),
+                "firesteel.engine=spark needs spark-submit, pyspark or spark-shell",
+            ),
+        ];
+        refused.into_iter().find(|(is_so, _)| *is_so).map_or(Ok(()), |(_, why)| Err(Failure::usage(why)))
     }
 }
 
@@ -143,11 +170,19 @@ pub fn resolve(
         defaults.clone(),
     ];
     layers.push(aws::unless_said(&sources.aws, &layers));
-    layers.extend(kind.is_interactive().then(firesteel_common::sessions::interactive_defaults));
+    let strongest = |about: &settings::About| {
+        layers.iter().find_map(|layer| layer.iter().rfind(|said| about.is_called(&said.key)).cloned())
+    };
+    let kill_on_exit =
+        strongest(&settings::KILL_ON_EXIT.about).map(|said| settings::KILL_ON_EXIT.value(&said));
+    let on_spark = strongest(&settings::ENGINE.about)
+        .is_some_and(|said| settings::ENGINE.value(&said) == Ok(settings::EngineKind::Spark));
+    layers
+        .extend((kind.is_interactive() && !on_spark).then(firesteel_common::sessions::interactive_defaults));
     let wanted = Wanted {
         kind,
         resource: resource.to_owned(),
-        user: crate::user::name(),
+        user: flags.foreign.proxy_user.clone().unwrap_or_else(crate::user::name),
         output: match flags.output {
             None | Some(ResultFormat::Table) => OutputFormat::Table,
             Some(ResultFormat::Csv) => OutputFormat::Csv,
@@ -155,7 +190,7 @@ pub fn resolve(
         },
         layers: layers.clone(),
     };
-    let Resolved { spec, master, security_dir, ignored, decided, travelling } =
+    let Resolved { mut spec, master, security_dir, ignored, decided, travelling } =
         wanted.resolve().map_err(Failure::usage)?;
 
     let instead_of = master.as_deref().and_then(OtherManager::of);
@@ -165,6 +200,16 @@ pub fn resolve(
             .find_map(|layer| layer.iter().rfind(|said| manager.setting().about.is_called(&said.key)))
     });
     let master = named.map(|said| said.value.clone()).or(master);
+
+    if let Some(manager) = instead_of.filter(|_| named.is_some() && spec.deploy_mode == DeployMode::Cluster) {
+        add_driver_variables(&mut spec.conf, manager.driver_variables());
+    }
+    if let Some(user) = &flags.foreign.proxy_user {
+        spec.conf.insert("spark.hadoop.user.name".to_owned(), user.clone());
+    }
+    if let Some(jars) = flags.foreign.jar_paths() {
+        spec.conf.entry("spark.jars".to_owned()).or_insert(jars);
+    }
 
     let outliving = flags
         .detach
@@ -180,7 +225,9 @@ pub fn resolve(
         instead_of,
         security_dir,
         spec,
+        has_proxy_user: flags.foreign.proxy_user.is_some(),
         detach: flags.detach,
+        kill_on_exit: kill_on_exit.transpose().map_err(Failure::usage)?,
         timeout: flags.timeout,
         every: flags.every.clone(),
         always: flags.always,

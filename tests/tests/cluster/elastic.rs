@@ -50,8 +50,7 @@ impl Driver {
             executors: Some(v1::application_spec::Executors::ExecutorCount(executors)),
             ..Default::default()
         };
-        let request =
-            v1::SubmitApplicationRequest { spec: Some(spec), key: String::new(), ticket: 0, timeout_ms: 0 };
+        let request = v1::SubmitApplicationRequest { spec: Some(spec), ..Default::default() };
         let submitted = ClientClient::new(channel.clone()).submit_application(request).await;
         let application = submitted.expect("a submission").into_inner();
         let (messages, updates) = attach(&channel, &application).await;

@@ -372,8 +372,12 @@ fn a_follower_that_was_away_for_long_catches_up_by_a_snapshot() {
 
 /// Its name is its key, too.
 async fn submit(master: Channel, name: String) -> Result<(), tonic::Status> {
-    let request =
-        v1::SubmitApplicationRequest { spec: Some(spec(&name)), key: name, ticket: u64::MAX, timeout_ms: 0 };
+    let request = v1::SubmitApplicationRequest {
+        spec: Some(spec(&name)),
+        key: name,
+        ticket: u64::MAX,
+        ..Default::default()
+    };
     ClientClient::new(master).submit_application(request).await.map(drop)
 }
 
@@ -574,6 +578,7 @@ async fn ask(masters: &Masters, object: &str, operation: Operation, id: Option<S
                     key: object.to_owned(),
                     ticket: u64::MAX,
                     timeout_ms: 0,
+                    proxy_user: String::new(),
                 };
                 let answer = client.submit_application(request).await?.into_inner();
                 Ok((Answer::Submitted, Some(answer.application_id)))

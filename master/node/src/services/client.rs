@@ -62,10 +62,17 @@ impl v1::client_server::Client for ClientService {
         request: Request<v1::SubmitApplicationRequest>,
     ) -> Result<Response<v1::SubmitApplicationResponse>, Status> {
         let by = By::of(&request);
-        let v1::SubmitApplicationRequest { spec, key, ticket, timeout_ms } = request.into_inner();
-        let spec = convert::application_spec(spec)?;
-        let name = if self.cluster.security().is_some() { by.name() } else { &spec.user }.to_owned();
-        let submitted = actions::submit(&self.cluster, &by.called(&spec.user), spec, key, ticket).await?;
+        let v1::SubmitApplicationRequest { spec, key, ticket, timeout_ms, proxy_user } = request.into_inner();
+        let mut spec = convert::application_spec(spec)?;
+        let by = by.called(&spec.user);
+        if !proxy_user.is_empty() {
+            spec.user = proxy_user;
+        } else if self.cluster.security().is_some() {
+            by.name().clone_into(&mut spec.user);
+        }
+
+        let name = spec.user.clone();
+        let submitted = actions::submit_for(&self.cluster, &by, spec, key, ticket).await?;
         let id = convert::application_id(&submitted.application_id)?;
         Ok(Response::new(v1::SubmitApplicationResponse {
             ui_url: self.cluster.application_url(&id),

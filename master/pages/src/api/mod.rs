@@ -2,7 +2,7 @@
 
 pub mod own;
 pub mod spark;
-mod submissions;
+pub(crate) mod submissions;
 mod syncs;
 
 use super::WebContext;

@@ -8,10 +8,10 @@ mod plan;
 
 use self::plan::{Create, Plan, Source, plan};
 use super::{ApiError, cluster, may};
-use crate::{View, WebContext};
+use crate::{Published, View, WebContext};
 use axum::extract::rejection::BytesRejection;
 use axum::extract::{DefaultBodyLimit, Path, State};
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router, body::Bytes};
@@ -22,15 +22,17 @@ use firesteel_master_node::actions;
 use firesteel_master_node::audit::By;
 use firesteel_master_node::cluster::{Cluster, now_ms};
 use firesteel_master_node::owners::Owned;
-use firesteel_proto::channel::authority;
+use firesteel_proto::channel::{authority, bearer};
 use firesteel_proto::json::submission_text;
 use serde_json::{Value, json};
+use std::time::Duration;
 use tonic::Status;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// A script comes within the request.
 const MAX_BODY_BYTES: usize = 4 << 20;
 const COMMANDS_AT_ONCE: usize = 200;
+const CATCH_UP: Duration = Duration::from_secs(3);
 
 pub fn routes() -> Router<WebContext> {
     Router::new()
@@ -133,8 +135,19 @@ fn driver_state(app: &Application) -> &'static str {
     }
 }
 
-async fn status(view: View, Path(id): Path<String>) -> Response {
+/// Clients take an unknown driver for a failed one, and a master that does not lead hears of a submission a moment later.
+async fn catch_up(context: &WebContext, id: &str) -> Published {
+    let mut published = context.published.clone();
+    if let Ok(id) = ApplicationId::of_submission(id) {
+        let is_known = published.wait_for(|now| now.leader || now.state.application(&id).is_some());
+        drop(tokio::time::timeout(CATCH_UP, is_known).await);
+    }
+    published.borrow().clone()
+}
+
+async fn status(State(context): State<WebContext>, mut view: View, Path(id): Path<String>) -> Response {
     const ACTION: &str = "SubmissionStatusResponse";
+    view.move_to(catch_up(&context, &id).await);
     let state = &view.published.state;
     let known = ApplicationId::of_submission(&id).ok().and_then(|id| state.application(&id));
     let Some(app) = known.filter(|app| app.is_cluster_mode()) else {
@@ -154,6 +167,7 @@ async fn kill(
     State(context): State<WebContext>,
     Extension(by): Extension<By>,
     Path(id): Path<String>,
+    headers: HeaderMap,
 ) -> Response {
     const ACTION: &str = "KillSubmissionResponse";
     if let Err(error) = may(&by, Access::Operate) {
@@ -165,12 +179,13 @@ async fn kill(
     };
     let submission = json!({"submissionId": id});
     // A piece of an id could be another's tomorrow: Spark's clients send whole ones.
-    let known = ApplicationId::of_submission(&id).ok().filter(|id| cluster.state().application(id).is_some());
+    let state = catch_up(&context, &id).await.state;
+    let known = ApplicationId::of_submission(&id).ok().filter(|id| state.application(id).is_some());
     let Some(application) = known else {
         return answer(ACTION, false, format!("Could not find driver {id}"), submission);
     };
-    match actions::kill(cluster, &by, application.as_str()).await {
-        Ok(_) => answer(ACTION, true, format!("Kill request for {id} submitted"), submission),
+    match actions::kill_through_leader(cluster, &by, bearer(&headers), application.as_str()).await {
+        Ok(()) => answer(ACTION, true, format!("Kill request for {id} submitted"), submission),
         Err(status) => answer(ACTION, false, status.message(), submission),
     }
 }

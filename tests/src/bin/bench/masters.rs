@@ -116,6 +116,7 @@ fn submissions(cluster: &Cluster, clients: usize, seconds: u64) -> (Vec<f64>, f6
                             key: format!("bench-{clients}-{n}"),
                             ticket: u64::MAX,
                             timeout_ms: 0,
+                            proxy_user: String::new(),
                         };
                         let answer =
                             client.submit_application(request).await.expect("acknowledged").into_inner();

@@ -1,0 +1,91 @@
+//! `submit thrift-server` and `submit livy-server`. Both are clients of the masters, and pass each caller's token on. So they have no
+//! rights of their own, and outlive any master.
+
+mod batch;
+mod livy;
+mod thrift;
+
+pub use livy::serve as serve_livy;
+pub use thrift::{ThriftFlags, serve as serve_thrift};
+
+use crate::cli::{Common, Submission};
+use crate::exit::Failure;
+use crate::security::Security;
+use crate::settings::{self, Sources};
+use crate::spark_commands::SparkCommand;
+use clap::Args;
+use firesteel_common::settings::MASTER;
+use firesteel_common::{GatewayPort, MasterUrl};
+use firesteel_proto::channel::is_loopback;
+use std::path::PathBuf;
+
+#[derive(Debug, Args)]
+pub struct GatewayFlags {
+    /// The address to listen on; any but loopback needs a cluster with security, and TLS [default: 127.0.0.1]
+    #[arg(long)]
+    host: Option<String>,
+    /// The port; 0 takes any free one [default: 10000 for Thrift, 10001 for Thrift over HTTP, 8998 for Livy]
+    #[arg(long)]
+    port: Option<u16>,
+    /// The gateway's certificate with its chain, in PEM
+    #[arg(long, value_name = "FILE", requires = "tls_key")]
+    tls_certificate: Option<PathBuf>,
+    /// The key of that certificate, in PEM
+    #[arg(long, value_name = "FILE", requires = "tls_certificate")]
+    tls_key: Option<PathBuf>,
+    /// A setting for all applications that the gateway starts, whose users can read it; may be repeated
+    #[arg(short, long, value_name = "KEY=VALUE")]
+    conf: Vec<String>,
+    /// Write a JSON file with the address and the process id once the port answers
+    #[arg(long, value_name = "FILE")]
+    ready_file: Option<PathBuf>,
+}
+
+impl GatewayFlags {
+    /// `host` and `port` count unless the flags say otherwise.
+    fn port(&self, host: Option<&str>, port: u16, has_security: bool) -> Result<GatewayPort, Failure> {
+        let host = self.host.as_deref().or(host).unwrap_or("127.0.0.1").to_owned();
+        let tls = self.tls_certificate.clone().zip(self.tls_key.clone());
+        if !is_loopback(&host) && !has_security {
+            let why = "the cluster has no security, so anybody who reaches the port could run programs";
+            return Err(Failure::usage(format!("refused to listen on {host}: {why}"))
+                .hint("use --host 127.0.0.1, or give the cluster security and the gateway --security-dir"));
+        }
+        if !is_loopback(&host) && tls.is_none() {
+            return Err(Failure::usage(format!(
+                "refused to listen on {host}: users' tokens would travel in the clear"
+            ))
+            .hint("give --tls-certificate and --tls-key"));
+        }
+        Ok(GatewayPort { host, port: self.port.unwrap_or(port), tls, ready_file: self.ready_file.clone() })
+    }
+}
+
+/// The cluster behind a gateway.
+struct Backend {
+    master: MasterUrl,
+    /// Without the operator's token.
+    security: Security,
+    /// Spark's files of settings. The operator's own cloud keys are left out.
+    sources: Sources,
+}
+
+impl Backend {
+    fn find(common: &Common, submission: &mut Submission) -> Result<Self, Failure> {
+        submission.spark_command = Some(SparkCommand::Submit);
+        let mut sources = crate::written_sources(common, submission)?;
+        sources.aws.clear();
+        if common.master.is_none() && sources.find(&MASTER).is_none() {
+            sources.defaults.extend(crate::own_cluster::master());
+        }
+
+        let master = settings::resolve_master(common, &sources)?;
+        let mut security = Security::load(settings::resolve_security_dir(common, &sources), &master)?;
+        security.credentials.token = None;
+        Ok(Self { master, security, sources })
+    }
+
+    fn has_security(&self) -> bool {
+        self.security.authorities.is_some()
+    }
+}
