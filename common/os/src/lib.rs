@@ -7,11 +7,13 @@
 mod child;
 mod file_waits;
 mod files;
+mod java;
 mod memory;
 
 pub use child::{TiedChild, die_with_parent};
 pub use file_waits::{FileWait, file_waits};
 pub use files::{SocketPath, anonymous_file, sealed_memory, secret_file};
+pub use java::find_java;
 pub use memory::{MemoryGauge, total_memory_bytes};
 
 use std::io;

@@ -3,13 +3,13 @@
 
 use crate::registry::{CONNECTORS, registry};
 use firesteel_common::{hadoop, redacted};
-use firesteel_jdbc::JdbcOptions;
 use firesteel_sources::Registry;
 use firesteel_spark_files::{format_name, is_built_in};
 use firesteel_spark_functions as functions;
 use firesteel_spark_ml::is_libsvm;
 use firesteel_spark_settings::{Direction, Guard, check_options, release_defaults};
 use firesteel_spark_sql::{called_functions, parse_expression_with, parse_script_with};
+use firesteel_spark_tree::options::needs_jdbc_driver;
 use firesteel_spark_tree::{Condition, Options, SqlConf, Statement};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -203,9 +203,7 @@ fn setting(key: &str, value: &str) -> Option<Remark> {
 }
 
 fn jdbc_scheme(name: &str) -> Option<Remark> {
-    let options = [("url", format!("jdbc:{name}://host/database")), ("dbtable", "t".to_owned())];
-    let options = options.map(|(name, value)| (name.to_owned(), value)).into();
-    let error = JdbcOptions::parse(&options, &BTreeMap::new()).err()?;
-    (error.sqlstate == firesteel_jdbc::error::UNSUPPORTED)
-        .then(|| remark(RemarkKind::Refused, &error.message))
+    let needs_driver = needs_jdbc_driver(&[("url".to_owned(), format!("jdbc:{name}:"))].into());
+    let message = format!("jdbc:{name} needs a JDK, and its JDBC driver in --jars");
+    needs_driver.then(|| remark(RemarkKind::Warning, &message))
 }

@@ -9,6 +9,7 @@ use firesteel_runtime::parcels::Parcel;
 use firesteel_spark_python::{Environment, Language};
 use firesteel_spark_session::Artifact;
 use serde::Deserialize;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, Weak};
 use std::{fs, io};
@@ -119,6 +120,37 @@ impl Surroundings {
             add(name, matches!(kind, "pyfiles" | "jars"), parcel, path);
         }
         Ok(environment)
+    }
+
+    /// For JDBC drivers. Returns each jar's parcel and its path. Of two jars with one name the first counts.
+    pub fn bring_jars(
+        &self,
+        session: &client::Session,
+        artifacts: &[Artifact],
+        named: &[PathBuf],
+    ) -> io::Result<Vec<(String, PathBuf)>> {
+        let mut jars = Vec::new();
+        for (at, (name, _)) in self.files.iter().enumerate().filter(|(_, (name, _))| name.ends_with(".jar")) {
+            jars.push((format!("{}-file-{at}", self.prefix), self.launch.scratch_dir.join(name)));
+        }
+        // An application's jar may have its driver inside.
+        if let Some(client) = self.client.as_ref().filter(|client| super::jar::main_class(client).is_some()) {
+            jars.push((format!("{}-main", self.prefix), std::path::absolute(&client.script)?));
+        }
+        for (_, content) in artifacts.iter().filter(|(path, _)| path.starts_with("jars/")) {
+            jars.push(self.keep(content, false)?);
+        }
+        for path in named {
+            if jars.iter().all(|(_, known)| known.file_name() != path.file_name()) {
+                let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(path);
+                jars.push((format!("{}-jar-{hash:x}", self.prefix), path.clone()));
+            }
+        }
+
+        for (name, path) in &jars {
+            session.bring(Parcel { name: name.clone(), path: path.clone(), without: &[] });
+        }
+        Ok(jars)
     }
 
     fn bring_jvm(&self, session: &client::Session, environment: &mut Environment) -> io::Result<()> {

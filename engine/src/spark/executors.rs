@@ -80,6 +80,9 @@ impl Executors {
     }
 
     async fn begin(&self, said: &Settings) -> Result<client::Session> {
+        if firesteel_common::real_spark::is_chosen(said) {
+            return Err(configuration("firesteel.engine=spark comes too late in a script; --conf sets it"));
+        }
         let launch = match self.attached.local() {
             Some(_) => self.start_executor(said)?,
             None => self.configure(said).await?,
@@ -364,6 +367,10 @@ impl EngineSession for OnExecutors {
             None => self.spread.job_without_query(&firesteel_common::redacted(label), source_line),
         };
         self.attached.board.files_committed(job, files);
+    }
+
+    fn bring_jars(&self, artifacts: &[Artifact], named: &[PathBuf]) -> Result<Vec<(String, PathBuf)>> {
+        Ok(self.surroundings.bring_jars(&self.spread, artifacts, named)?)
     }
 
     fn environment(&self, artifacts: &[Artifact], language: Language) -> Result<Environment> {

@@ -3,6 +3,8 @@
 use super::environment::OWN;
 use firesteel_common::PythonLaunch;
 use firesteel_common::settings::{CLIENT_JARS, JAVA_HOME};
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -84,16 +86,19 @@ impl JvmRuntime {
             return Ok(found);
         }
 
-        let java = match launch.application.conf.get(JAVA_HOME.about.name) {
-            Some(home) => Some(Path::new(home).join("bin/java")).filter(|java| java.is_file()),
-            None => firesteel_spark_python::jvm::find_java(),
-        };
-        let java = std::path::absolute(java.ok_or(JvmError::NoJava)?)?;
-
+        let java = find_java(&launch.application.conf)?;
         let mut class_path = client(launch)?;
         class_path.insert(0, own_jar(&java, &class_path, &cache_directory(launch))?);
         Ok(FOUND.get_or_init(|| Self { java, class_path }))
     }
+}
+
+pub fn find_java(conf: &BTreeMap<String, String>) -> Result<PathBuf, JvmError> {
+    let java = match conf.get(JAVA_HOME.about.name) {
+        Some(home) => Some(Path::new(home).join("bin/java")).filter(|java| java.is_file()),
+        None => firesteel_os::find_java(),
+    };
+    Ok(std::path::absolute(java.ok_or(JvmError::NoJava)?)?)
 }
 
 fn client(launch: &PythonLaunch) -> Result<Vec<PathBuf>, JvmError> {
@@ -132,16 +137,21 @@ fn jars(directory: &Path, prefixes: &[&str]) -> Vec<PathBuf> {
 
 /// The package's directory, in the Python that would run a script.
 fn pyspark(launch: &PythonLaunch) -> Option<PathBuf> {
+    pyspark_directory(
+        super::interpreter::interpreter(launch, &launch.application.scratch_dir.join(OWN)).ok()?,
+    )
+}
+
+pub fn pyspark_directory(python: impl AsRef<OsStr>) -> Option<PathBuf> {
     const QUESTION: &str =
         "from importlib.machinery import PathFinder; print(PathFinder.find_spec('pyspark').origin)";
 
-    let python = super::interpreter::interpreter(launch, &launch.application.scratch_dir.join(OWN)).ok()?;
     let answer = Command::new(python).args(["-c", QUESTION]).stdin(Stdio::null()).output().ok()?;
     Some(Path::new(str::from_utf8(&answer.stdout).ok()?.trim()).parent()?.to_owned())
 }
 
 /// Drivers under a worker share none: one user's could plant classes for another's.
-fn cache_directory(launch: &PythonLaunch) -> PathBuf {
+pub fn cache_directory(launch: &PythonLaunch) -> PathBuf {
     let of_home = || Some(PathBuf::from(env::var_os("HOME")?).join(".cache"));
     let cache = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).or_else(of_home);
     let cache = cache

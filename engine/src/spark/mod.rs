@@ -61,7 +61,9 @@ fn with_python(launch: &ExecutorLaunch, printed: PathBuf, memory_bytes: u64) -> 
         package: PACKAGE,
     });
     let registry = crate::registry::registry(&launch.conf);
+    let jars = Arc::new(firesteel_jdbc::driver::JarDirectory(Shelf::directory(scratch)));
     let for_tasks = move |mut builder: SessionStateBuilder| {
+        builder.config().get_or_insert_default().set_extension(Arc::clone(&jars));
         builder.config().get_or_insert_default().set_extension(Arc::clone(&pool));
         registry.for_tasks(builder)
     };

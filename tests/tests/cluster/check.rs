@@ -41,7 +41,7 @@ spark.read.format("libsvm").load("a.txt").write.format("hive").saveAsTable("t")
 spark.read.option("haeder", True).csv("a.csv")  # => warning header
 spark.read.format("delta").option("basePath", "/").load("t")  # => refused basePath
 spark.readStream.format("kafka").option("subscribe", "t").load().writeStream.format("console").start()
-spark.read.jdbc(f"jdbc:oracle:thin:scott/hunter2@{host}", "t")  # => refused jdbc:oracle
+spark.read.jdbc(f"jdbc:oracle:thin:scott/hunter2@{host}", "t")  # => warning jdbc:oracle
 spark.read.jdbc(f"jdbc:postgresql://{host}/shop", "t")
 
 jvm = spark._jvm

@@ -66,8 +66,8 @@ impl Endpoint {
             "sqlite" => (Dialect::Sqlite, 0),
             other if url.starts_with("jdbc:") => {
                 return Err(unsupported(
-                    format!("jdbc:{other}"),
-                    "there are postgresql, mysql, mariadb and sqlite",
+                    format!("this use of jdbc:{other}"),
+                    "it needs postgresql, mysql, mariadb or sqlite; through its JDBC driver, Spark's dialect reads and writes its tables",
                 ));
             }
             _ => return Err(usage()),

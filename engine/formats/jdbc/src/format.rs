@@ -1,5 +1,6 @@
 //! The format `jdbc` in the registry: for the default dialect, and for executors.
 
+use crate::driver::DriverReader;
 use crate::error::unsupported;
 use crate::read::{JdbcReader, JdbcTable};
 use crate::write::{JdbcCommitter, JdbcWrite, Loader, Mode, Planned, WriteIds};
@@ -111,6 +112,9 @@ impl TableFormat for JdbcFormat {
     }
 
     fn decode_reader(&self, bytes: &[u8]) -> Result<Arc<dyn SplitReader>> {
-        Ok(Arc::new(from_json::<JdbcReader>(bytes)?))
+        Ok(match bytes.strip_prefix(DriverReader::MARK) {
+            Some(json) => Arc::new(from_json::<DriverReader>(json)?),
+            None => Arc::new(from_json::<JdbcReader>(bytes)?),
+        })
     }
 }

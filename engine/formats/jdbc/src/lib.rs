@@ -1,9 +1,10 @@
-//! PostgreSQL, MySQL and SQLite behind Spark's format `jdbc`. There is no JDBC driver: the crate speaks the servers' protocols.
+//! Spark's format `jdbc`. The crate speaks the protocols of PostgreSQL, MySQL and SQLite itself; others need their [`driver`].
 
 pub mod catalog;
 mod client;
 mod column;
 mod dialect;
+pub mod driver;
 mod endpoint;
 pub mod error;
 mod format;

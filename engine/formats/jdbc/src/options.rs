@@ -8,6 +8,7 @@ use crate::{Dialect, Endpoint, TableName};
 use firesteel_common::key_table::{KeyClass, KeyTable};
 use firesteel_common::settings::{CONNECTION, TIME_ZONE, WORKING_DIRECTORY};
 use firesteel_sources::SourceError;
+use firesteel_types::options::{USE_DRIVER, needs_jdbc_driver};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
@@ -25,6 +26,29 @@ pub(crate) struct Properties {
 }
 
 impl Properties {
+    /// The options, over those of the connection that they name.
+    pub fn of(options: &Settings, settings: &Settings) -> Result<Self> {
+        let mut properties = match options.get("connection") {
+            // Its password would go to whichever server a table's description names.
+            Some(_) if options.contains_key("url") => {
+                return Err(invalid("give either connection or url, not both"));
+            }
+            Some(name) => connection(settings, name).ok_or_else(|| {
+                invalid(format!(
+                    "there is no connection {name}; set {CONNECTION}{name}.url, .user and .password"
+                ))
+            })?,
+            None => Self::default(),
+        };
+        options.iter().for_each(|(name, value)| properties.insert(name, value));
+        properties.take("connection");
+        Ok(properties)
+    }
+
+    pub fn unread_values(&self) -> &Settings {
+        &self.values
+    }
+
     pub fn insert(&mut self, name: &str, value: &str) {
         self.values.insert(name.to_lowercase(), value.to_owned());
     }
@@ -124,20 +148,8 @@ pub(crate) fn connection(settings: &Settings, name: &str) -> Option<Properties> 
 impl JdbcOptions {
     /// `options` have their names in lower case. Reaches no database.
     pub fn parse(options: &Settings, settings: &Settings) -> Result<Self> {
-        let mut properties = match options.get("connection") {
-            // Its password would go to whichever server a table's description names.
-            Some(_) if options.contains_key("url") => {
-                return Err(invalid("give either connection or url, not both"));
-            }
-            Some(name) => connection(settings, name).ok_or_else(|| {
-                invalid(format!(
-                    "there is no connection {name}; set {CONNECTION}{name}.url, .user and .password"
-                ))
-            })?,
-            None => Properties::default(),
-        };
-        options.iter().for_each(|(name, value)| properties.insert(name, value));
-        properties.take("connection");
+        let mut properties = Properties::of(options, settings)?;
+        properties.take(USE_DRIVER);
         let url =
             properties.take("url").ok_or_else(|| invalid("jdbc needs the option url, or connection"))?;
         let absolute = |path: &str| match settings.get(WORKING_DIRECTORY.about.name) {
@@ -203,6 +215,9 @@ impl JdbcOptions {
 pub fn without_password(options: &Settings) -> Settings {
     let mut options = options.clone();
     options.remove("password");
+    if needs_jdbc_driver(&options) {
+        options.retain(|name, _| !firesteel_common::names_a_secret(name));
+    }
     if let Some(url) = options.get_mut("url") {
         let (place, parameters) = url.split_once('?').unwrap_or((url, ""));
         let kept: Vec<&str> = parameters

@@ -12,6 +12,7 @@ mod ddl;
 mod generation;
 pub mod hive_text;
 mod json;
+pub mod options;
 mod partition_transform;
 mod rounding;
 mod spelling;
@@ -23,8 +24,6 @@ pub use condition::Condition;
 pub use conf::{SPARK_VERSION, SqlConf};
 pub use data_type::{DataType, Field, IntervalUnit, UserDefined};
 pub use generation::{Generation, Identity};
+pub use options::Options;
 pub use partition_transform::PartitionTransform;
 pub use spelling::{quote_text, quoted_if_needed};
-
-/// Options are in lower case: Spark compares their names without case.
-pub type Options = std::collections::BTreeMap<String, String>;

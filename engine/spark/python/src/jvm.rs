@@ -18,16 +18,6 @@ const OPENED_PACKAGES: [&str; 7] = [
 ];
 const HEAP_MIB_MIN: u64 = 128;
 
-/// That of `JAVA_HOME`, else the one on the path.
-pub fn find_java() -> Option<PathBuf> {
-    let home = env::var_os("JAVA_HOME").map(|home| Path::new(&home).join("bin"));
-    let path = env::var_os("PATH").unwrap_or_default();
-    home.into_iter()
-        .chain(env::split_paths(&path))
-        .map(|directory| directory.join("java"))
-        .find(|java| java.is_file())
-}
-
 pub struct Jvm<'a> {
     pub java: &'a Path,
     pub class_path: &'a [PathBuf],
@@ -95,7 +85,8 @@ fn argument_file(options: &str) -> String {
 
 pub(crate) fn worker_command(host: &Host, environment: &Environment, own: &Path) -> io::Result<Command> {
     let of_driver = environment.interpreters.iter().find(|java| java.is_file()).cloned();
-    let java = of_driver.or_else(find_java).ok_or_else(|| io::Error::other("there is no java"))?;
+    let java =
+        of_driver.or_else(firesteel_os::find_java).ok_or_else(|| io::Error::other("there is no java"))?;
     let class_path = Vec::from_iter(environment.class_path.iter().map(|parcel| host.shelf.join(parcel)));
 
     let jvm = Jvm {

@@ -92,6 +92,16 @@ pub trait EngineSession: Send + Sync {
     /// Shows a commit with the operation's last job. One that has changed files without a query gets a job of its own.
     fn committed(&self, files: CommittedFiles<'_>, label: &str, source_line: &str);
 
+    /// Takes the application's jars to the executors, with those among `artifacts` and the `named` ones. Returns the name of each
+    /// there, and its path here.
+    fn bring_jars(
+        &self,
+        _artifacts: &[crate::Artifact],
+        _named: &[std::path::PathBuf],
+    ) -> Result<Vec<(String, std::path::PathBuf)>, DataFusionError> {
+        Ok(Vec::new())
+    }
+
     /// What Python functions find in executors, with these files of the client among it. It may write them to disk.
     fn environment(
         &self,

@@ -232,7 +232,7 @@ impl Parser<'_> {
 
     /// `('a' = 'b', c.d 1, e true)`. Names are in lower case, as Spark compares them.
     pub fn properties(&mut self) -> Result<Options> {
-        Ok(self.pairs()?.into_iter().map(|(key, value)| (key.to_lowercase(), value)).collect())
+        Ok(firesteel_spark_tree::options::from_pairs(self.pairs()?))
     }
 
     pub fn property_key(&mut self) -> Result<String> {

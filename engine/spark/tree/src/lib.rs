@@ -18,11 +18,11 @@ pub use catalog_command::CatalogCommand;
 pub use expression::{
     CastMode, Expression, Frame, FrameBound, FrameUnit, SortOrder, SubqueryKind, TableArgument,
 };
-pub use firesteel_types::hive_text;
 pub use firesteel_types::{
     Collation, Condition, DataType, Field, Generation, Identity, IntervalUnit, Options, PartitionTransform,
     SPARK_VERSION, SqlConf, UserDefined, quote_text, quoted_if_needed, syntax, tokens,
 };
+pub use firesteel_types::{hive_text, options};
 pub use lake::{
     CloneSource, ColumnAssignment, LakeStatement, Merge, MergeAction, MergeClause, RowChange, TIME_TRAVEL,
     TIMESTAMP_EXPRESSION, TableMaintenance,

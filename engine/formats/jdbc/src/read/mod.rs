@@ -10,6 +10,8 @@ mod table;
 
 pub use aggregates::PushDownAggregates;
 pub(crate) use options::{ReadOptions, fields};
-pub(crate) use reader::JdbcReader;
+pub(crate) use reader::{JdbcReader, Select};
+pub(crate) use splits::{SplitSql, requested_splits};
 pub use splits::{boundaries, conditions};
+pub(crate) use table::UNKNOWN_BYTES;
 pub use table::{JdbcTable, addresses};

@@ -3,6 +3,7 @@
 use super::JdbcTable;
 use super::options::Partitioning;
 use crate::client::Connection;
+use crate::column::Column;
 use crate::error::{Result, invalid, no_column};
 use crate::names::position;
 use crate::table_info::TableInfo;
@@ -37,50 +38,75 @@ pub fn conditions(column: &str, boundaries: &[String]) -> Vec<String> {
         .collect()
 }
 
-impl JdbcTable {
-    /// Those that the options ask for; `None` leaves it to [`Self::automatic_splits`].
-    pub(super) fn requested_splits(&self) -> Result<Option<Vec<String>>> {
-        let (name, lower, upper) = match &self.options.read.partitioning {
-            Partitioning::Automatic => return Ok(None),
-            Partitioning::Predicates(predicates) => return Ok(Some(predicates.clone())),
-            Partitioning::Strides { column, lower, upper } => (column.trim_matches(['"', '`']), lower, upper),
-        };
-        let (dialect, names) =
-            (self.options.endpoint.dialect, self.columns.iter().map(|column| column.name.as_str()));
-        let at = position(names.clone(), name)
-            .ok_or_else(|| no_column(name, &self.name, &Vec::from_iter(names)))?;
-        let unit = match self.columns[at].data_type {
-            DataType::Date => Some(DAY),
-            DataType::Timestamp | DataType::TimestampNtz => Some(1),
-            DataType::Byte | DataType::Short | DataType::Integer | DataType::Long => None,
-            DataType::Float | DataType::Double | DataType::Decimal { .. } => None,
-            _ => {
-                return Err(invalid(format!(
-                    "partitionColumn has to be a number, a date or a timestamp, and {name} is none"
-                )));
-            }
-        };
-        let bound = |text: &String| {
-            let bound = unit.map_or_else(
-                || text.trim().parse::<i64>().ok(),
-                |unit| Some(time::parse(text)?.0.div_euclid(unit)),
-            );
-            bound.map(i128::from).ok_or_else(|| {
-                invalid(format!("the bound {text:?} is no value of the partitionColumn {name}"))
-            })
-        };
-        let (lower, upper) = (bound(lower)?, bound(upper)?);
-        if lower > upper {
-            return Err(invalid("lowerBound is above upperBound"));
+/// How a database writes the parts of a split's condition.
+pub struct SplitSql<'a> {
+    pub column: &'a (dyn Fn(&Column) -> String + Sync),
+    pub date: &'a (dyn Fn(&str) -> String + Sync),
+    pub timestamp: &'a (dyn Fn(&str) -> String + Sync),
+}
+
+/// Those that the options ask for, if they do. `count` is `numPartitions`.
+pub fn requested_splits(
+    partitioning: &Partitioning,
+    count: Option<u64>,
+    columns: &[Column],
+    table: &str,
+    sql: &SplitSql<'_>,
+) -> Result<Option<Vec<String>>> {
+    let (name, lower, upper) = match partitioning {
+        Partitioning::Automatic => return Ok(None),
+        Partitioning::Predicates(predicates) => return Ok(Some(predicates.clone())),
+        Partitioning::Strides { column, lower, upper } => (column.trim_matches(['"', '`']), lower, upper),
+    };
+    let names = columns.iter().map(|column| column.name.as_str());
+    let at = position(names.clone(), name).ok_or_else(|| no_column(name, table, &Vec::from_iter(names)))?;
+    let unit = match columns[at].data_type {
+        DataType::Date => Some(DAY),
+        DataType::Timestamp | DataType::TimestampNtz => Some(1),
+        DataType::Byte | DataType::Short | DataType::Integer | DataType::Long => None,
+        DataType::Float | DataType::Double | DataType::Decimal { .. } => None,
+        _ => {
+            return Err(invalid(format!(
+                "partitionColumn has to be a number, a date or a timestamp, and {name} is none"
+            )));
         }
-        let literal = |value: i128| match unit {
-            None => Some(value.to_string()),
-            Some(DAY) => time::date_text(value as i64).map(|text| dialect.text(&text)),
-            Some(_) => time::timestamp_text(value as i64).map(|text| dialect.text(&text)),
-        };
-        let boundaries = boundaries(lower, upper, self.options.num_partitions.unwrap_or(1));
-        let boundaries: Vec<String> = boundaries.into_iter().filter_map(literal).collect();
-        Ok(Some(conditions(&dialect.quote(&self.columns[at].name), &boundaries)))
+    };
+    let bound = |text: &String| {
+        let bound = unit.map_or_else(
+            || text.trim().parse::<i64>().ok(),
+            |unit| Some(time::parse(text)?.0.div_euclid(unit)),
+        );
+        bound
+            .map(i128::from)
+            .ok_or_else(|| invalid(format!("the bound {text:?} is no value of the partitionColumn {name}")))
+    };
+    let (lower, upper) = (bound(lower)?, bound(upper)?);
+    if lower > upper {
+        return Err(invalid("lowerBound is above upperBound"));
+    }
+    let literal = |value: i128| match unit {
+        None => Some(value.to_string()),
+        Some(DAY) => time::date_text(value as i64).as_deref().map(sql.date),
+        Some(_) => time::timestamp_text(value as i64).as_deref().map(sql.timestamp),
+    };
+    let boundaries = boundaries(lower, upper, count.unwrap_or(1));
+    let boundaries: Vec<String> = boundaries.into_iter().filter_map(literal).collect();
+    Ok(Some(conditions(&(sql.column)(&columns[at]), &boundaries)))
+}
+
+impl JdbcTable {
+    /// `None` leaves it to [`Self::automatic_splits`].
+    pub(super) fn requested_splits(&self) -> Result<Option<Vec<String>>> {
+        let dialect = self.options.endpoint.dialect;
+        let text = |text: &str| dialect.text(text);
+        let sql = SplitSql { column: &|column| dialect.quote(&column.name), date: &text, timestamp: &text };
+        requested_splits(
+            &self.options.read.partitioning,
+            self.options.num_partitions,
+            &self.columns,
+            &self.name,
+            &sql,
+        )
     }
 
     /// Ranges of pages in PostgreSQL, and of an integer primary key in MySQL. `query` is the whole scan.

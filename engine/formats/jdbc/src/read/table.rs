@@ -6,6 +6,7 @@ use super::reader::{JdbcReader, Select};
 use super::snapshot::Snapshot;
 use crate::client::{Connection, CustomTypes};
 use crate::column::{self, Column, Comparison, arrow_type};
+use crate::driver::DriverTable;
 use crate::error::{NO_TABLE, Result, no_column, unsupported};
 use crate::names::position;
 use crate::table_info::{self, TableInfo};
@@ -29,7 +30,7 @@ use std::any::Any;
 use std::sync::Arc;
 
 /// For a split whose size nobody knows: enough for a task of its own.
-const UNKNOWN_BYTES: u64 = 128 << 20;
+pub const UNKNOWN_BYTES: u64 = 128 << 20;
 
 /// Its columns are as they were when it was opened. Each scan reads the rows as they are then.
 #[derive(Debug, Clone)]
@@ -202,10 +203,7 @@ impl JdbcTable {
     }
 
     pub(super) fn of(scan: &TableScan) -> Option<Self> {
-        let provider = source_as_provider(&scan.source).ok()?;
-        let wrapper = (provider.as_ref() as &dyn Any).downcast_ref::<SplitTable>();
-        let table = wrapper.map_or(&provider, |wrapper| &wrapper.table);
-        (table.as_ref() as &dyn Any).downcast_ref().cloned()
+        table_of(scan, Self::clone)
     }
 
     /// `None` for a table that each scan splits by its size.
@@ -266,12 +264,21 @@ impl JdbcTable {
     }
 }
 
+/// What `read` says of the table that is scanned, if that is a `T`.
+fn table_of<T: Any, R>(scan: &TableScan, read: impl FnOnce(&T) -> R) -> Option<R> {
+    let provider = source_as_provider(&scan.source).ok()?;
+    let wrapper = (provider.as_ref() as &dyn Any).downcast_ref::<SplitTable>();
+    let table = wrapper.map_or(&provider, |wrapper| &wrapper.table);
+    (table.as_ref() as &dyn Any).downcast_ref().map(read)
+}
+
 /// The [addresses](JdbcOptions::address) of the tables that a plan reads.
 pub fn addresses(plan: &LogicalPlan) -> datafusion::error::Result<Vec<String>> {
     let mut found = Vec::new();
     plan.apply_with_subqueries(|node| {
         if let LogicalPlan::TableScan(scan) = node {
             found.extend(JdbcTable::of(scan).map(|table| table.options.address()));
+            found.extend(table_of(scan, |table: &DriverTable| table.options.address()));
         }
         Ok(TreeNodeRecursion::Continue)
     })?;

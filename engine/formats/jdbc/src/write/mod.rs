@@ -25,7 +25,7 @@ pub use condition::translate_condition;
 pub use ids::WriteIds;
 pub(crate) use load::Loader;
 pub use options::DELETE_ALL;
-pub(crate) use options::WriteOptions;
+pub(crate) use options::{OnConflict, WriteOptions};
 pub use plan::{JdbcWrite, Mode, Planned};
 pub use publish::Published;
 pub use spool::Spool;

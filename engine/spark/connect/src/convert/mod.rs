@@ -157,7 +157,9 @@ fn missing(what: &str) -> Condition {
 pub fn options<'o>(
     options: impl IntoIterator<Item = (&'o String, &'o String)>,
 ) -> firesteel_spark_tree::Options {
-    options.into_iter().map(|(key, value)| (key.to_lowercase(), value.clone())).collect()
+    firesteel_spark_tree::options::from_pairs(
+        options.into_iter().map(|(key, value)| (key.clone(), value.clone())),
+    )
 }
 
 /// Spark refuses a path that is both an argument and an option. One of them would go unread, or unwritten.

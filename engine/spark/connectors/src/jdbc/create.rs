@@ -1,7 +1,7 @@
 //! `CREATE TABLE` and `saveAsTable`: a table in a database's catalog, or an entry `USING jdbc` of the warehouse.
 
 use super::write::{mode, write_jdbc};
-use super::{JdbcState, jdbc_catalog, jdbc_options, open_jdbc, parse_jdbc};
+use super::{JdbcState, address_of, jdbc_catalog, jdbc_options, open_jdbc, through_driver};
 use crate::row_level::trees::without_rows;
 use firesteel_jdbc::catalog::JdbcCatalog;
 use firesteel_jdbc::{FORMAT, without_password};
@@ -109,7 +109,7 @@ fn declare_jdbc_table(
         }
         _ => {}
     }
-    let address = parse_jdbc(cx, firesteel_spark_settings::Direction::Read, &new.options)?.address();
+    let address = address_of(cx, firesteel_spark_settings::Direction::Read, &new.options)?;
     let files = TableFiles {
         format: FORMAT.to_owned(),
         options,
@@ -130,10 +130,11 @@ fn declare_jdbc_table(
     }
     let declared =
         if let Some(DataType::Struct(fields)) = &new.schema { Some(fields.as_slice()) } else { None };
-    let table = TableMetadata {
-        schema: DataType::Struct(open_jdbc(cx, &new.options, declared)?.fields()).json(),
-        ..table
+    let fields = match through_driver::parse(cx, &new.options)? {
+        Some(options) => through_driver::open(cx, options, declared)?.fields(),
+        None => open_jdbc(cx, &new.options, declared)?.fields(),
     };
+    let table = TableMetadata { schema: DataType::Struct(fields).json(), ..table };
     match how {
         SaveMode::ErrorIfExists if is_repeated => cx.redeclare(name, &table),
         _ => cx.store(name, &table, old.is_some()),

@@ -5,11 +5,13 @@ mod create;
 mod driver_manager;
 mod recording;
 mod row_level;
+mod through_driver;
 mod transactions;
 mod write;
 
 pub use connector::JdbcConnector;
 
+use datafusion::catalog::TableProvider;
 use datafusion::common::ScalarValue;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder, lit};
@@ -78,6 +80,18 @@ fn parse_jdbc(
     JdbcOptions::parse(options, cx.functions.conf.all()).map_err(condition)
 }
 
+/// What a session's caches know a table by.
+fn address_of(
+    cx: &StatementContext<'_>,
+    direction: Direction,
+    options: &Options,
+) -> Result<String, Condition> {
+    match through_driver::parse(cx, options)? {
+        Some(options) => Ok(options.address()),
+        None => Ok(parse_jdbc(cx, direction, options)?.address()),
+    }
+}
+
 /// `declared` are the columns that the statement or the catalog lists.
 pub fn open_jdbc(
     cx: &StatementContext<'_>,
@@ -91,8 +105,17 @@ pub fn open_jdbc(
 }
 
 pub fn scan(table: Arc<JdbcTable>) -> Result<Scan, Condition> {
-    let schema = table.fields().into_iter().map(Field::with_lengths_in_metadata).collect();
+    let fields = table.fields();
     let split_count = table.split_count();
+    scan_of(table, fields, split_count)
+}
+
+fn scan_of(
+    table: Arc<dyn TableProvider>,
+    fields: Vec<Field>,
+    split_count: Option<usize>,
+) -> Result<Scan, Condition> {
+    let schema = fields.into_iter().map(Field::with_lengths_in_metadata).collect();
     let table = Arc::new(SplitTable::new(table, split_count));
     let plans = || {
         let rows =
@@ -134,11 +157,11 @@ pub(super) fn read_jdbc(
     options: &Options,
 ) -> Result<Rows, Condition> {
     let columns = if let Some(DataType::Struct(fields)) = declared { Some(fields.as_slice()) } else { None };
-    let known = names.binding.remember(
-        "table of a database",
-        &format!("{options:?} {columns:?}"),
-        Arc::<OnceLock<_>>::default,
-    );
+    let key = format!("{options:?} {columns:?}");
+    if let Some(options) = through_driver::parse(names.cx, options)? {
+        return through_driver::read(names, &key, options, columns);
+    }
+    let known = names.binding.remember("table of a database", &key, Arc::<OnceLock<_>>::default);
     let table = match known.get() {
         Some(table) => Arc::clone(table),
         None => open_jdbc(names.cx, options, columns).map(|table| Arc::clone(known.get_or_init(|| table)))?,

@@ -2,7 +2,7 @@
 
 use super::jdbc_catalog;
 use super::transactions::{invalidate_caches, joins_transaction, keep_staged};
-use super::{jdbc_options_of, parse_jdbc};
+use super::{address_of, jdbc_options_of, parse_jdbc, through_driver};
 use crate::row_level::trees::without_rows;
 use firesteel_jdbc::error::condition;
 use firesteel_jdbc::write::WriteIds;
@@ -102,7 +102,7 @@ pub fn write_jdbc(
     mode: Mode,
     partition_by: &[String],
 ) -> Result<Published, Condition> {
-    let address = parse_jdbc(cx, Direction::Write, options)?.address();
+    let address = address_of(cx, Direction::Write, options)?;
     let published = write_rows(cx, input, fields, options, mode, partition_by)?;
     invalidate_caches(cx, address)?;
     Ok(published)
@@ -116,6 +116,9 @@ fn write_rows(
     mode: Mode,
     partition_by: &[String],
 ) -> Result<Published, Condition> {
+    if let Some(options) = through_driver::parse(cx, given)? {
+        return through_driver::write(cx, input, fields, options, &mode).map(|()| Published::default());
+    }
     let options = &parse_jdbc(cx, Direction::Write, given)?;
     firesteel_spark_files::check_names(&fields, cx.functions.case_sensitive)?;
     if let Some(shadow) = firesteel_shadow::Shadow::current().filter(|_| options.is_recorded(&mode)) {
