@@ -182,6 +182,9 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
         Command::Executor { launch_fd, ready_fd, .. } => {
             let ready = ready_fd.map(launch::inherited).transpose()?;
             let launch: ExecutorLaunch = launch::document(launch_fd)?;
+            if firesteel_common::real_spark::is_chosen(&launch.conf) {
+                match spark::real_spark::run_executor(&launch, ready)? {}
+            }
             if let Some(orders) = launch.conf.get(SHADOW_EXECUTORS.about.name) {
                 Shadow::enter_as_executor(&launch.scratch_dir, serde_json::from_str(orders)?)?;
             }

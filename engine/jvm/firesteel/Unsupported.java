@@ -4,12 +4,19 @@ import java.util.Optional;
 
 /** The way out for each part of Spark that a jar does not find. */
 public final class Unsupported {
-    public static final String SCALA_2_12 = "the jar was built with Scala 2.12; build it with Scala 2.13 against Spark 4";
+    private static final String WAY_OUT = "; or --conf firesteel.engine=spark runs the job on your own Spark";
+
+    public static final String SCALA_2_12 =
+            "the jar was built with Scala 2.12; build it with Scala 2.13 against Spark 4" + WAY_OUT;
 
     private Unsupported() {}
 
     /** {@code name} is that of a class or a method. */
     public static String hint(String name) {
+        return replacement(name) + WAY_OUT;
+    }
+
+    private static String replacement(String name) {
         if (name.contains(".ml.") || name.contains(".mllib.") || name.contains(".graphx.")) {
             return "machine learning and graphs run from PySpark only";
         }

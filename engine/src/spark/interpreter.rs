@@ -16,7 +16,8 @@ pub fn command(launch: &PythonLaunch, own: &Path) -> io::Result<Command> {
         path.parent().map_or(Ok(()), fs::create_dir_all)?;
         fs::write(path, text)?;
     }
-    let before = env::var_os("PYTHONPATH").filter(|path| !path.is_empty());
+    let said = driver_variables(launch).find(|(name, _)| *name == "PYTHONPATH").map(|(_, path)| path.into());
+    let before = said.or_else(|| env::var_os("PYTHONPATH")).filter(|path| !path.is_empty());
     let path = [site].into_iter().chain(py_files(launch)).chain(before.iter().flat_map(env::split_paths));
 
     let mut command = Command::new(interpreter(launch, own)?);
@@ -52,6 +53,15 @@ pub fn set_surroundings(command: &mut Command, launch: &PythonLaunch) {
             .filter(|home| launch.program.files.len() == sent && fs::read_dir(home).is_ok());
         command.current_dir(home.map_or(scratch.as_path(), Path::new));
     }
+    let leads_to_the_driver =
+        |name: &str| name.starts_with("FIRESTEEL_") || ["PYTHONPATH", "SPARK_REMOTE"].contains(&name);
+    command.envs(driver_variables(launch).filter(|(name, _)| !leads_to_the_driver(name)));
+}
+
+/// In client mode the driver has the submitter's own.
+fn driver_variables(launch: &PythonLaunch) -> impl Iterator<Item = (&str, &String)> {
+    let conf = launch.application.conf.iter().filter(|_| launch.worker.is_some());
+    conf.filter_map(|(key, value)| Some((key.strip_prefix(firesteel_common::pyspark::DRIVER_ENV)?, value)))
 }
 
 /// What `--py-files` adds to Python's path.

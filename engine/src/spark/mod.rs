@@ -11,6 +11,7 @@ mod jvm_runtime;
 mod private_files;
 mod progress;
 pub mod python;
+pub mod real_spark;
 mod server;
 mod session;
 pub mod sql;

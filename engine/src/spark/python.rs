@@ -2,7 +2,7 @@
 //! takes the same place.
 
 use super::server::{Server, Socket};
-use crate::driver::interruption;
+use crate::driver::{Attached, interruption};
 use firesteel_common::PythonLaunch;
 use firesteel_os::TiedChild;
 use rustix::process::{self, Pid, Signal};
@@ -30,8 +30,11 @@ pub async fn run(mut launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     }
     // Ctrl-C reaches a shell's whole group, and is meant for Python.
     let _ignored = is_interactive.then(|| signal(SignalKind::interrupt())).transpose()?;
+    if firesteel_common::real_spark::is_chosen(&launch.application.conf) {
+        return super::real_spark::run(launch).await;
+    }
     let Socket { directory, listener } = Socket::bind(&launch.application.scratch_dir)?;
-    let command = match prepare(&mut launch, &directory).map_err(|error| error.to_string()) {
+    let command = match prepare(&mut launch, &directory).await.map_err(|error| error.to_string()) {
         Ok(command) => command,
         Err(message) => {
             // So `submit list` has the cause, too.
@@ -41,21 +44,27 @@ pub async fn run(mut launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     };
     let mut python = start(command, is_interactive)?;
     let server = Server::start(launch, listener)?;
-    let status = tokio::select! {
-        status = python.wait() => status?,
-        _ = interruption(server.attached.view.clone()) => match is_interactive {
-            true => hang_up(&mut python).await?,
-            false => interrupt(&mut python).await?,
-        },
-    };
+    let code = wait_for_end(&mut python, &server.attached, is_interactive).await?;
     // Our package leaves the last line of a traceback there.
     let failure = fs::read_to_string(directory.join("failure")).ok();
     server.stop(failure.map(|failure| firesteel_common::redacted(&failure).into_owned())).await;
+    Ok(code)
+}
+
+/// Returns the child's exit code. It is ended when the application is.
+pub(super) async fn wait_for_end(child: &mut Child, attached: &Attached, is_shell: bool) -> io::Result<u8> {
+    let status = tokio::select! {
+        status = child.wait() => status?,
+        _ = interruption(attached.view.clone()) => match is_shell {
+            true => hang_up(child).await?,
+            false => interrupt(child).await?,
+        },
+    };
     Ok(status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or(0)) as u8)
 }
 
-fn prepare(launch: &mut PythonLaunch, directory: &Path) -> Result<Command, Box<dyn Error>> {
-    super::worker_files::provide(launch)?;
+async fn prepare(launch: &mut PythonLaunch, directory: &Path) -> Result<Command, Box<dyn Error>> {
+    super::worker_files::provide(launch).await?;
 
     match super::jar::main_class(launch) {
         Some(main_class) => super::jar::command(launch, main_class, directory),

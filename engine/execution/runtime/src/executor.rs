@@ -234,7 +234,7 @@ async fn serve_tasks(
 }
 
 /// Another application's executor may be faster than this one: whoever gets a port has it.
-async fn listen_at(launch: &ExecutorLaunch) -> Result<TcpListener, ExecutorError> {
+pub async fn listen_at(launch: &ExecutorLaunch) -> Result<TcpListener, ExecutorError> {
     let cannot = |source| ExecutorError::Listen { host: launch.host.clone(), source };
     let any = TcpListener::bind((launch.host.as_str(), 0)).await.map_err(cannot)?;
     let Some(ports) = launch.ports else { return Ok(any) };

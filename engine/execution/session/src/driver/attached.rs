@@ -100,7 +100,7 @@ impl Attached {
     }
 
     /// Changes what the driver wants of executors. The wish is said whole, so it keeps what was released until that has ended.
-    pub(super) fn wish(&self, change: impl FnOnce(&mut ExecutorWish)) {
+    pub fn wish(&self, change: impl FnOnce(&mut ExecutorWish)) {
         let Line::Master(link) = &self.line else { return };
         let live = self.live_executors();
         link.wish.send_if_modified(|told| {
