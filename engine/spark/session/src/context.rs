@@ -157,6 +157,13 @@ impl<'a> StatementContext<'a> {
         self.engine.notify(notice);
     }
 
+    pub(crate) fn spawn<T: Send + 'static>(
+        &self,
+        task: impl Future<Output = T> + Send + 'static,
+    ) -> tokio::task::JoinHandle<T> {
+        self.work.runtime.spawn(task)
+    }
+
     /// Waits, unless the plan is cancelled.
     pub fn wait<T>(&self, future: impl Future<Output = T>) -> Result<T, Condition> {
         let Some(client) = self.client else { return self.work.wait(future) };

@@ -25,6 +25,7 @@ mod in_driver;
 pub mod inserts;
 pub mod ml;
 pub mod object_commands;
+mod open_lineage;
 pub mod pinned_rows;
 mod python_sources;
 mod python_streams;

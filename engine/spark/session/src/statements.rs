@@ -3,6 +3,7 @@
 use crate::catalog::{Answer, run_command};
 use crate::context::StatementContext;
 use crate::errors::of_engine;
+use crate::open_lineage;
 use crate::writes::InsertKind;
 use arrow::array::RecordBatch;
 use firesteel_sources::authorization::Privilege;
@@ -38,6 +39,15 @@ impl Output {
 impl StatementContext<'_> {
     pub fn execute(&self, statement: Statement) -> Result<Output, Condition> {
         self.check_statement(&statement)?;
+        let run = open_lineage::Run::start(self, &statement);
+        let outcome = self.execute_checked(statement);
+        if let Some(run) = run {
+            run.end(self, outcome.as_ref().err());
+        }
+        outcome
+    }
+
+    fn execute_checked(&self, statement: Statement) -> Result<Output, Condition> {
         let done = Answer::default();
         let answer = match statement {
             Statement::Query(query) => {
@@ -224,7 +234,7 @@ impl StatementContext<'_> {
 }
 
 /// The name of the table below a target's aliases.
-fn target_name(target: &Relation) -> Result<&[String], Condition> {
+pub(crate) fn target_name(target: &Relation) -> Result<&[String], Condition> {
     match &target.node {
         Node::Table { name, .. } => Ok(name),
         Node::Alias { input, columns, .. } if columns.is_empty() => target_name(input),

@@ -11,7 +11,7 @@ const STACK: usize = 256 << 20;
 
 /// The steps of something that blocks and may be cancelled.
 pub struct Work {
-    runtime: Handle,
+    pub(crate) runtime: Handle,
     cancelled: watch::Receiver<bool>,
 }
 

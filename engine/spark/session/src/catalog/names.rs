@@ -326,7 +326,10 @@ impl<'a> Names<'a> {
         let addresses: Vec<String> = paths.iter().chain(options.get("path")).filter_map(address).collect();
         self.binding.inputs().addresses.extend(addresses);
 
-        connector.read(self, &ReadRequest { relation, format, schema: schema.as_ref(), options, paths })
+        let rows = connector
+            .read(self, &ReadRequest { relation, format, schema: schema.as_ref(), options, paths })?;
+        self.cx.note_read(paths, options, || rows.fields());
+        Ok(rows)
     }
 
     /// The files of a `Read`, as they were when it was first resolved or last refreshed.
@@ -584,6 +587,7 @@ impl<'a> Names<'a> {
                 let in_warehouse = (catalog.name() == DEFAULT_CATALOG)
                     .then(|| (metadata.database.clone(), table.name.to_lowercase()));
                 self.uses.borrow_mut().stored.extend(in_warehouse);
+                self.cx.note_table_read(&table);
                 self.cx.session.cache().follow(&table.subject(), metadata);
                 match &metadata.kind {
                     TableKind::Table(_) => self.cx.open(&table).scan(self, options)?,
