@@ -66,8 +66,8 @@ def _method_refusal(owner: str, name: str) -> str | None:
 
 @functools.cache
 def _pyspark_refusal(path: tuple[str, ...], is_call: bool) -> str | None:
-    if path[:2] == ("pyspark", "streaming") and path[-1] == "StreamingContext":
-        return str(no_jvm("StreamingContext")) if is_call else None
+    if path[:2] == ("pyspark", "streaming") and "KinesisUtils" in path:
+        return str(no_jvm("streaming.KinesisUtils")) if is_call else None
 
     found: Any = importlib.import_module("pyspark")
     for count, name in enumerate(path[1:], 2):

@@ -7,7 +7,7 @@ import sys
 from typing import Any
 
 from firesteel.imports import on_import
-from firesteel.jvm.objects import is_instance_of, no_jvm
+from firesteel.jvm.objects import is_instance_of
 
 
 def install() -> None:
@@ -62,8 +62,8 @@ def keep_delta_classic() -> None:
 
 
 def _load_dstreams(load: Any, module: Any) -> None:
-    def refuse() -> None:
-        raise no_jvm("StreamingContext")
-
     load(module)
-    module.StreamingContext._ensure_initialized = staticmethod(refuse)
+    from firesteel.dstreams import context
+
+    context.install()
+    module.StreamingContext = context.StreamingContext

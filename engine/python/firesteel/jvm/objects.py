@@ -6,12 +6,12 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 USUAL_HINT = "use PySpark's Python API; docs/guide/jvm.md lists the calls into the JVM that work"
+WAY_OUT = "--conf firesteel.engine=spark runs the job on your own Spark"
 # By a part of the name that is missing.
 HINTS = {
     "MLLib": "pyspark.mllib has its metrics, vectors and statistics here; pyspark.ml has the algorithms",
     "mllib": "pyspark.ml has the algorithms",
-    "StreamingContext": "DStreams are missing; spark.readStream has Structured Streaming",
-    "streaming.": "DStreams are missing; spark.readStream has Structured Streaming",
+    "streaming.": "DStreams read queues, files and sockets, and have no listeners; spark.readStream has more",
     "QueryExecution": "df.explain() shows the plan",
     "catalyst": "Catalyst's classes are missing; F.expr and F.call_function reach every SQL function",
     "hadoop": "FileSystem lists, reads, writes, renames and deletes files",
@@ -25,7 +25,7 @@ class NoJvmError(AttributeError, TypeError):
 
 def no_jvm(name: str) -> NoJvmError:
     hint = next((hint for part, hint in HINTS.items() if part in name), USUAL_HINT)
-    return NoJvmError(f"there is no JVM here, and so no {name}\nhint: {hint}")
+    return NoJvmError(f"there is no JVM here, and so no {name}\nhint: {hint}; or {WAY_OUT}")
 
 
 class JavaObject:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from firesteel.jvm.objects import no_jvm
+from firesteel.jvm.objects import WAY_OUT, no_jvm
 
 HADOOP = "Hadoop's formats are classes of a JVM; spark.read and df.write have Parquet, ORC, Avro, JSON and CSV"
 REASONS = {
@@ -20,5 +20,5 @@ def attribute(owner: str, name: str) -> AttributeError:
     if name.startswith("_j"):
         return no_jvm(f"{owner}.{name}")
     if why := reason(name):
-        return AttributeError(f"{owner}.{name} is not offered here: {why}")
+        return AttributeError(f"{owner}.{name} is not offered here: {why}; or {WAY_OUT}")
     return AttributeError(f"{owner!r} object has no attribute {name!r}")
