@@ -32,7 +32,7 @@ tar=(tar --owner=0 --group=0 --numeric-owner)
 "${tar[@]}" -chf "$staging/all.tar" --exclude={package,release,run,test}.sh --exclude={check,get,make,test}'-*.sh' \
     --exclude=scripts/{Containerfile,install,testing} -C "$staging" "$name"
 # Its other names stay links.
-for command in firesteel spark-submit spark-sql pyspark; do
+for command in firesteel spark-submit spark-sql spark-shell pyspark; do
     ln -s submit "$staging/$name/bin/$command"
     "${tar[@]}" -rf "$staging/all.tar" -C "$staging" "$name/bin/$command"
 done

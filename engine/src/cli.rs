@@ -102,6 +102,9 @@ enum Command {
     /// Reads as JSON what jobs use, and prints as JSON what would be refused (started by firesteel check).
     #[command(hide = true)]
     CheckSource,
+    /// Reads its launch as JSON, and serves HiveServer2's protocol (started by submit thrift-server).
+    #[command(hide = true)]
+    ThriftServer,
     /// Lists the settings of `submit --conf` and what they mean.
     Settings,
     /// Writes TPC-H or TPC-DS tables as Parquet files.
@@ -255,6 +258,13 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
         Command::CheckSource => {
             let request = serde_json::from_reader(std::io::stdin().lock())?;
             serde_json::to_writer(std::io::stdout().lock(), &spark::check::answer(&request))?;
+            Ok(0)
+        }
+        Command::ThriftServer => {
+            let launch = serde_json::from_reader(std::io::stdin().lock())?;
+            log_to_stderr("info");
+            let threads = std::thread::available_parallelism()?.get();
+            runtime(threads)?.block_on(firesteel_spark_thrift::serve(launch))?;
             Ok(0)
         }
         Command::Settings => {

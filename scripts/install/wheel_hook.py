@@ -17,6 +17,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 PROGRAMS = ("submit", "firesteel-master", "firesteel-worker", "firesteel-supervisor", "firesteel-engine")
 COMMANDS = ("start-all", "start-master", "start-worker", "restart-worker", "stop-all", "stop-master", "stop-worker")
+GATEWAY_COMMANDS = ("start-thriftserver.sh", "stop-thriftserver.sh", "livy-server")
 # launcher.sh looks for the scripts there.
 SHARED = "share/firesteel/scripts"
 # By the field e_machine of an ELF header.
@@ -34,7 +35,7 @@ class Programs(BuildHookInterface):  # type: ignore[misc]
         programs = found_in(Path(self.root, ready)) if ready else built(self.root)
 
         scripts = Path(self.root, "scripts")
-        commands = [f"{name}.sh" for name in COMMANDS]
+        commands = [*(f"{name}.sh" for name in COMMANDS), *GATEWAY_COMMANDS]
         # A file of the wheel has one name.
         self.copies = tempfile.TemporaryDirectory()
         launchers = [Path(shutil.copy(scripts / "install/launcher.sh", Path(self.copies.name, c))) for c in commands]

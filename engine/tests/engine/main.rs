@@ -53,6 +53,7 @@ mod store;
 mod tables;
 mod tasks;
 mod thread_cache;
+mod thrift_wire;
 mod tuned;
 mod unions;
 mod upstream;

@@ -33,7 +33,8 @@ pub fn execute(
     takes_chunks: bool,
 ) -> Result<(), Condition> {
     // An iterator holds one batch at a time. A plain client does not say whether it is one.
-    let is_collected = !(cx.label.is_empty() || cx.label.contains("toLocalIterator"));
+    let is_collected =
+        !(cx.label.is_empty() || cx.label.contains("toLocalIterator") || cx.label == crate::client::LABEL);
     let delivery = Delivery { bytes_max: cx.engine.result_max().filter(|_| is_collected), takes_chunks };
     let mut reader = Reader::new(cx.session);
     let plan = reader.plan(plan)?;

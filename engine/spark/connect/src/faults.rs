@@ -67,6 +67,13 @@ pub fn status(condition: &Condition, id: &str) -> Status {
     Status::with_details(Code::Internal, message, rich.encode_to_vec().into())
 }
 
+/// What [`status`] has put beside the message; empty for any other status.
+pub fn metadata(status: &Status) -> BTreeMap<String, String> {
+    let details = RpcStatus::decode(status.details()).unwrap_or_default().details;
+    let info = details.first().and_then(|detail| ErrorInfo::decode(detail.value.as_slice()).ok());
+    info.unwrap_or_default().metadata
+}
+
 /// Without a working directory, a notebook's relative paths lead into the driver's own directory, which nobody has meant.
 pub fn hint_at_working_directory(condition: &mut Condition) {
     let Ok(own) = std::env::current_dir() else { return };

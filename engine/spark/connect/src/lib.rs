@@ -2,6 +2,7 @@
 
 mod analyze;
 mod artifacts;
+pub mod client;
 mod client_session;
 mod commands;
 mod config;

@@ -32,7 +32,7 @@ pub struct Service {
 }
 
 /// Begins the tag by which our Python package names an action and its line: `show at job.py:12`.
-const CALLER: &str = "firesteel.caller:";
+pub(crate) const CALLER: &str = "firesteel.caller:";
 /// Begins the tag with that line's text, in which `%` and `,` are percent-encoded.
 const SOURCE_LINE: &str = "firesteel.source:";
 /// Before what `sc.setLocalProperty` has set.
