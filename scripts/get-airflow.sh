@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Puts an environment with Airflow and its Spark provider into the build directory, for the tests of SparkSubmitOperator. It comes from
+# Puts an environment with Airflow and its providers for Spark and Livy into the build directory, for the tests of their operators. It comes from
 # the configured Python registry, is under Apache-2.0 and no part of Firesteel.
 #
 # usage: scripts/get-airflow.sh     quiet when it is there already
@@ -11,9 +11,10 @@ fail() { echo "get-airflow: $*" >&2 && exit 1; }
 
 airflow=3.4.1
 provider=6.4.1
+livy=4.6.4
 dir="${CARGO_TARGET_DIR:-target}/airflow"
 # .python-version chooses the Python. This Airflow refuses 3.15.
-versions="$airflow $provider $(python3 -c 'import sys; print(*sys.version_info[:2], sep=".")')"
+versions="$airflow $provider $livy $(python3 -c 'import sys; print(*sys.version_info[:2], sep=".")')"
 
 install() {
     timeout 900 "$dir/bin/pip" install --quiet --no-input --disable-pip-version-check --no-compile "$@" ||
@@ -25,7 +26,8 @@ echo "get-airflow: Airflow $airflow from the Python registry"
 rm -rf "$dir"
 python3 -m venv "$dir" || fail "Python cannot make a virtual environment"
 # These are the provider's dependencies, with its extra for Kubernetes. PySpark's client is left out: only other operators import it.
-install "apache-airflow[cncf-kubernetes]==$airflow" apache-airflow-providers-common-compat requests tenacity
+install "apache-airflow[cncf-kubernetes]==$airflow" apache-airflow-providers-common-compat requests tenacity \
+    "apache-airflow-providers-apache-livy==$livy"
 install --no-deps "apache-airflow-providers-apache-spark==$provider"
 # This compiles only the modules that the tests use, which are a small part of all.
 env -u PYTHONDONTWRITEBYTECODE AIRFLOW_HOME="$dir/home" "$dir/bin/python" -c 'import airflow.providers.apache.spark.operators.spark_submit' ||

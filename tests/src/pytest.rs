@@ -43,3 +43,17 @@ pub fn assert_succeeds(command: &mut Command, test_file: &str) {
         _ => assert!(status.success(), "{test_file}: {status}; scripts/test.sh --case NAME runs one case"),
     }
 }
+
+/// For a pytest that starts its own daemons, and chooses its cases by `tests/kubernetes/choice.py`.
+pub fn assert_bed_passes(command: &mut Command, name: &str, share: Share) {
+    command
+        .env("CARGO_TARGET_DIR", crate::programs::target_dir())
+        .env("FIRESTEEL_BIN_DIR", crate::cluster::binary("submit").with_file_name(""));
+    command.env("FIRESTEEL_TEST_SHARE", share.to_string());
+    command.envs(crate::is_long().then_some(("FIRESTEEL_TEST_LONG", "1")));
+    command.args(["--verbose", "--tb=short"]);
+    if let Some(case) = crate::chosen_case() {
+        command.args(["-k", &case]);
+    }
+    assert_succeeds(command, name);
+}

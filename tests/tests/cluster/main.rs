@@ -29,6 +29,7 @@ mod first_run;
 mod flow;
 mod formats;
 mod functions;
+mod gateways;
 mod grants;
 mod graphs;
 mod hadoop;

@@ -1,6 +1,5 @@
 //! Applications that bring their own cluster, on a real Kubernetes and a real YARN. The cases are in `tests/kubernetes` and `tests/yarn`.
 
-use firesteel_tests::cluster::binary;
 use firesteel_tests::programs::target_dir;
 use firesteel_tests::pyspark::installed;
 use firesteel_tests::{Share, chosen_case, is_long, missing_tool, pytest, tools};
@@ -13,19 +12,6 @@ fn folder(name: &str) -> PathBuf {
 
 fn has_airflow() -> bool {
     !is_long() || tools::find("airflow", target_dir().join("airflow/versions")).is_some()
-}
-
-fn assert_passes(command: &mut Command, name: &str, share: Share) {
-    command
-        .env("CARGO_TARGET_DIR", target_dir())
-        .env("FIRESTEEL_BIN_DIR", binary("submit").with_file_name(""));
-    command.env("FIRESTEEL_TEST_SHARE", share.to_string());
-    command.envs(is_long().then_some(("FIRESTEEL_TEST_LONG", "1")));
-    command.args(["--verbose", "--tb=short"]);
-    if let Some(case) = chosen_case() {
-        command.args(["-k", &case]);
-    }
-    pytest::assert_succeeds(command, name);
 }
 
 /// Each manager's start is costly, so they take turns.
@@ -46,7 +32,11 @@ fn on_kubernetes() {
         && installed("pytest").is_some()
         && has_airflow();
     if has_tools {
-        assert_passes(&mut Command::new(folder("kubernetes/run.py")), "tests/kubernetes", Share::of(0, 5));
+        pytest::assert_bed_passes(
+            &mut Command::new(folder("kubernetes/run.py")),
+            "tests/kubernetes",
+            Share::of(0, 5),
+        );
     }
 }
 
@@ -58,6 +48,6 @@ fn on_yarn() {
             .args(["-B", "-m", "pytest", "-pno:cacheprovider"])
             .arg(folder("yarn"))
             .env("PYTHONPATH", pytest);
-        assert_passes(&mut command, "tests/yarn", Share::of(0, 7));
+        pytest::assert_bed_passes(&mut command, "tests/yarn", Share::of(0, 7));
     }
 }

@@ -44,7 +44,7 @@ PySpark and Spark's SQL take all of them along, so that a script can read them.
 ";
 const COMMON_FLAGS: [&str; 7] =
     ["--master", "--properties-file", "--security-dir", "--quiet", "--verbose", "--color", "--help"];
-const SUBMIT_COMMANDS: [&str; 35] = [
+const SUBMIT_COMMANDS: [&str; 37] = [
     "list",
     "status",
     "why",
@@ -80,6 +80,8 @@ const SUBMIT_COMMANDS: [&str; 35] = [
     "config list",
     "config show",
     "spark-commands",
+    "thrift-server",
+    "livy-server",
 ];
 
 /// What a program prints with these arguments, in an environment that says nothing.

@@ -1,0 +1,61 @@
+"""Databases through their JDBC drivers."""
+
+import os
+import signal
+from pathlib import Path
+
+import pytest
+from bed import CLIENTS, JOBS, SPARK_4, ended, expected, wait_until
+from reaper import process_tree
+
+JARS = {
+    "derby": ",".join(map(str, sorted(SPARK_4.glob("jars/derby*.jar")))),
+    "h2": CLIENTS / "h2.jar",
+    "postgresql": CLIENTS / "postgresql.jar",
+}
+
+
+def url(site, name):
+    of_files = {"derby": f"jdbc:derby:{site.home}/data;create=true", "h2": f"jdbc:h2:{site.home}/data"}
+    return of_files.get(name) or os.environ["DATABASE_URL"]
+
+
+@pytest.mark.parametrize("name", [pytest.param("derby", marks=pytest.mark.long), "h2"])
+def test_an_embedded_database_has_sparks_rows_and_types(site, name):
+    job = [JOBS / "drivers.py", name, url(site, name)]
+    assert site.output("spark-submit", "--master=local[2]", "--jars", JARS[name], *job) == expected(f"{name}.txt")
+
+
+@pytest.mark.long
+def test_executors_read_postgresql_through_its_jar(site):
+    site.start_cluster()
+    site.env |= {name: os.environ[name] for name in ("DATABASE_USER", "DATABASE_PASSWORD_FILE")}
+    job = [JOBS / "drivers.py", "postgresql", url(site, "postgresql")]
+    flags = [f"--master={site.url}", "--num-executors=2", "--jars", JARS["postgresql"]]
+    assert site.output("spark-submit", *flags, *job) == expected("postgresql.txt")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["derby", "h2"])
+def test_a_killed_write_leaves_the_old_table(site, name):
+    def start(step):
+        job = [JOBS / "interrupted_write.py", url(site, name), step]
+        return site.start("spark-submit", "--master=local[2]", "--jars", JARS[name], *job)
+
+    def size():
+        return sum(path.stat().st_size for path in Path(site.home).rglob("*") if path.suffix in (".db", ".dat"))
+
+    ended(start("make"))
+    before = size()
+    with start("replace") as process:
+        wait_until(lambda: process.poll() is not None or size() > before + (3 << 20))
+        for member in process_tree(process.pid):
+            os.kill(member.pid, signal.SIGKILL)
+        assert process.wait() == -signal.SIGKILL, process.stderr.read()
+    assert ended(start("count"))[0] == "3\n"
+
+
+def test_a_missing_driver_is_named_and_its_password_is_not(site):
+    job = [JOBS / "interrupted_write.py", "jdbc:oracle:thin:scott/dummy@127.0.0.1:1/x", "count"]
+    _, said = ended(site.start("spark-submit", "--master=local[2]", *job), 1)
+    assert "jdbc:oracle without its JDBC driver" in said and "--jars" in said and "dummy" not in said, said

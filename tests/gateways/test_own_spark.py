@@ -1,0 +1,94 @@
+"""firesteel.engine=spark: the user's own Spark as an application of the cluster."""
+
+import os
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+from bed import CLIENTS, JOBS, SPARK_3, SPARK_4, ended, wait_until
+from reaper import process_tree
+
+ON_SPARK = "--conf=firesteel.engine=spark"
+# Spark 3.5 does not run on the Java that is the default now.
+JAVA_17 = next(Path("/usr/lib/jvm").glob("java-17-*"), None)
+
+
+def build_jar(site, spark):
+    (site.home / "classes").mkdir()
+    compiler = ["-cp", f"{spark}/jars/*", "scala.tools.nsc.Main", "-usejavacp", "-d", "classes"]
+    site.output(JAVA_17 / "bin/java" if spark == SPARK_3 else "java", *compiler, JOBS / "OnSpark.scala")
+    site.output("jar", "--create", "--file=job.jar", "--main-class=OnSpark", "-C", "classes", ".")
+    return site.home / "job.jar"
+
+
+def flags_for(spark):
+    java = [f"--conf=firesteel.jvm.javaHome={JAVA_17}"] if spark == SPARK_3 else []
+    return [ON_SPARK, f"--conf=firesteel.spark.home={spark}", *java, "--executor-cores=1"]
+
+
+def run_with_a_lost_executor(site, *arguments):
+    site.start_cluster(f"--spark-home={SPARK_4}", f"--spark-home={SPARK_3}", workers=2)
+    (gate := site.home / "gate").mkdir()
+    with open(site.home / "said", "w+") as said:
+        process = site.start("submit", "--num-executors=2", *arguments, gate, stderr=said)
+        wait_until(lambda: process.poll() is not None or (gate / "waiting").exists())
+        members = [member.pid for worker in site.daemons[1:] for member in process_tree(worker.pid)]
+        executors = [
+            pid for pid in members if b"CoarseGrainedExecutorBackend" in Path(f"/proc/{pid}/cmdline").read_bytes()
+        ]
+        assert len(executors) == 2, Path(said.name).read_text()[-5000:]
+        os.kill(executors[0], signal.SIGKILL)
+        (gate / "go").touch()
+        printed, _ = process.communicate()
+    said = Path(said.name).read_text()
+    assert process.returncode == 0 and "this runs on Spark" in said, said[-5000:]
+    assert [one["engine"] for one in site.applications()] == ["spark"]
+    return printed
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("spark", "mode"), [(SPARK_4, "cluster"), (SPARK_3, "client")], ids=["4", "3.5"])
+def test_rdds_and_graphx_of_a_jar(site, spark, mode):
+    jar = build_jar(site, spark)
+    on_our_engine = site.start("submit", "--master=local", f"--conf=firesteel.jvm.clientJars={SPARK_4}/jars", jar)
+    assert "firesteel.engine=spark" in ended(on_our_engine, 101)[1]
+    assert run_with_a_lost_executor(site, *flags_for(spark), f"--deploy-mode={mode}", jar) == "links 540\nbest 16\n"
+
+
+@pytest.mark.long
+def test_a_script_of_mllib(site):
+    assert (
+        run_with_a_lost_executor(site, ON_SPARK, f"--conf=firesteel.spark.home={SPARK_4}", JOBS / "old_mllib.py")
+        == "points 40\nclasses 0.0 1.0\n"
+    )
+
+
+@pytest.mark.long
+def test_our_engine_reads_hudis_upsert(site):
+    table = site.home / "pay"
+    run_with_a_lost_executor(site, *flags_for(SPARK_3), "--jars", CLIENTS / "hudi.jar", JOBS / "hudi_upsert.py", table)
+    query = f"SELECT id, pay FROM hudi.`{table}` ORDER BY id"
+    assert site.output("spark-sql", "--master=local", "-e", query) == "0\t1\n1\t1\n2\t2\n3\t2\n"
+
+
+@pytest.mark.long
+def test_spark_shell_computes_on_the_cluster(site):
+    site.start_cluster()
+    flags = [f"--master={site.url}", f"--conf=firesteel.spark.home={SPARK_4}", "--num-executors=1"]
+    shell = site.start("spark-shell", *flags, stdin=subprocess.PIPE)
+    printed, said = shell.communicate('println("sum " + sc.range(0, 10).map(_ * 2).reduce(_ + _))\n:quit\n')
+    assert "sum 90" in printed and shell.returncode == 0, said
+
+
+def test_a_job_runs_on_one_executor_of_spark(site):
+    site.start_cluster(f"--spark-home={SPARK_4}")
+    (site.home / "job.py").write_text("import pyspark\nprint(pyspark.SparkContext().range(10, numSlices=1).sum())")
+    printed, said = ended(site.start("submit", ON_SPARK, "--deploy-mode=cluster", "--num-executors=1", "job.py"))
+    assert printed == "45\n" and "this runs on Spark 4.3.0" in said, said
+
+
+def test_without_a_spark_it_says_where_it_has_looked(site):
+    job = [f"--conf=firesteel.spark.home={site.home}", JOBS / "old_mllib.py"]
+    _, said = ended(site.start("submit", "--master=local", ON_SPARK, *job), 1)
+    assert "needs a Spark" in said and str(site.home) in said, said
