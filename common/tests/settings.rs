@@ -26,9 +26,11 @@ fn every_setting_is_described_once_and_takes_its_own_example() {
         assert!(names.insert(about.name), "{} is there twice", about.name);
         assert!(setting.accepts(about.example), "{}={}", about.name, about.example);
         assert!(about.name.starts_with("firesteel.") && !about.values.is_empty(), "{}", about.name);
-        // These two are the operator's, for command lines that stay as they are.
+        // These are the operator's, for command lines that stay as they are.
         let stands_in =
-            [settings::YARN_MASTER.about.name, settings::KUBERNETES_MASTER.about.name].contains(&about.name);
+            [&settings::YARN_MASTER.about, &settings::KUBERNETES_MASTER.about, &settings::KILL_ON_EXIT.about]
+                .iter()
+                .any(|other| other.name == about.name);
         assert_eq!(
             about.reader == Reader::Submission && !stands_in,
             !about.flag.is_empty(),
