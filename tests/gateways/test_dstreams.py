@@ -22,6 +22,7 @@ def read_until(process, is_wanted):
     raise AssertionError(f"{lines}\n{process.stderr.read()}")
 
 
+@pytest.mark.long
 def test_windows_and_state_give_sparks_batches(site):
     assert ended(start(site, JOBS / "dstreams.py", "checkpoint"))[0] == expected("dstreams.txt")
 

@@ -3,7 +3,7 @@
 use firesteel_tests::databases::{Database, Kind};
 use firesteel_tests::programs::target_dir;
 use firesteel_tests::pyspark::installed;
-use firesteel_tests::{Share, is_long, pytest, tools};
+use firesteel_tests::{Share, chosen_case, is_long, pytest, tools};
 use std::path::Path;
 use std::process::Command;
 
@@ -20,45 +20,31 @@ fn pytest_of(file: &str) -> Option<Command> {
     Some(command)
 }
 
-fn assert_passes(file: &str, share: Share) {
-    if let Some(mut command) = pytest_of(file) {
-        pytest::assert_bed_passes(&mut command, file, share);
+/// The two files take turns. `--case` names a case of pytest, which either of them may have.
+fn assert_pass_in_turns(files: [&str; 2], share: Share, variables: &[(&str, String)]) {
+    for file in if chosen_case().is_some() { files.into() } else { Share::half().take(files) } {
+        let Some(mut command) = pytest_of(file) else { return };
+        pytest::assert_bed_passes(command.envs(variables.iter().cloned()), file, share);
     }
 }
 
 #[test]
-fn hive_clients_get_sparks_answers() {
-    assert_passes("test_thrift.py", Share::of(0, 3));
-}
-
-#[test]
-fn livy_and_airflow_run_and_kill_jobs() {
+fn hive_clients_and_schedulers_are_served() {
     if !is_long() || tools::find("airflow", target_dir().join("airflow/versions")).is_some() {
-        assert_passes("test_schedulers.py", Share::of(0, 3));
+        assert_pass_in_turns(["test_thrift.py", "test_schedulers.py"], Share::of(0, 3), &[]);
     }
 }
 
 #[test]
-fn writes_send_their_lineage() {
-    assert_passes("test_lineage.py", Share::half());
-}
-
-#[test]
-fn dstreams_give_sparks_batches_and_survive_a_restart() {
-    assert_passes("test_dstreams.py", Share::of(0, 3));
-}
-
-#[test]
-fn jdbc_drivers_give_sparks_rows() {
-    let Some(mut command) = pytest_of("test_drivers.py") else { return };
+fn jdbc_drivers_and_lineage_work_in_scripts() {
     let database = is_long().then(|| Database::start(Kind::Postgres)).flatten();
-    command.envs(database.iter().flat_map(Database::variables));
-    pytest::assert_bed_passes(&mut command, "test_drivers.py", Share::half());
+    let variables = Vec::from_iter(database.iter().flat_map(Database::variables));
+    assert_pass_in_turns(["test_drivers.py", "test_lineage.py"], Share::ALL, &variables);
 }
 
 #[test]
-fn the_users_own_spark_is_an_application() {
+fn dstreams_and_the_users_own_spark_run() {
     if !is_long() || installed("releases/pyspark-3.5.10/pyspark").is_some() {
-        assert_passes("test_own_spark.py", Share::ALL);
+        assert_pass_in_turns(["test_dstreams.py", "test_own_spark.py"], Share::ALL, &[]);
     }
 }

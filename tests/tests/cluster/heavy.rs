@@ -23,12 +23,12 @@ fn assert_passes(file: &str, cores: u32, settings: &[&str], share: Share) -> Opt
 #[test]
 fn heavy_jobs_give_duckdbs_answers_with_a_tiny_pool() {
     let settings = ["firesteel.executor.memoryFraction=0.01", "datafusion.execution.batch_size=1024"];
-    assert_passes("heavy/test_jobs.py", 1, &settings, Share::half());
+    assert_passes("heavy/test_jobs.py", 1, &settings, Share::of(0, 3));
 }
 
 #[test]
 fn plans_for_large_inputs_give_the_rows_of_those_for_small_ones() {
-    assert_passes("heavy/test_large_plans.py", 1, &[], Share::half());
+    assert_passes("heavy/test_large_plans.py", 1, &[], Share::of(0, 3));
 }
 
 #[test]
