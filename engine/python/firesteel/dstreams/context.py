@@ -88,6 +88,7 @@ class StreamingContext:
             return cls(context, None, Scheduler.recovered(context, checkpoint, content))
         created = setupFunc()
         created.checkpoint(checkpointPath)
+        created._scheduler.expects_restart = True
         return created
 
     @classmethod

@@ -169,18 +169,7 @@ class State(Node):
         """A checkpoint has the state that has come of the initial one."""
         return {**vars(self), "initial": None}
 
-    def _latest(self) -> int | None:
-        return max((time for time, rdd in self.rdds.items() if rdd is not None), default=None)
-
     def compute(self, time: int, scheduler: Scheduler) -> Any:
-        latest = self._latest()
-        if latest is not None and time < latest:
-            # A time that a restart has skipped.
-            return None
-        state = self.initial if latest is None else self.rdds[latest]
+        state = self.rdds.get(time - self.slide) or self.initial
         rdd = self.parents[0].rdd_at(time, scheduler)
         return state if rdd is None else call(self._update, time, state, rdd)
-
-    def forget(self, now: int) -> None:
-        latest = self._latest()
-        self.rdds = {time: rdd for time, rdd in self.rdds.items() if time > now - self.remembered or time == latest}

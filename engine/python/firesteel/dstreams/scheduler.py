@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pickle
 import re
+import sys
 import threading
 import traceback
 from typing import TYPE_CHECKING, Any
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
     from firesteel.context import SparkContext
 
 # A restart does not run the function that has made the context, so the checkpoint has these.
-KEPT_SETTINGS = re.compile(r"spark\.(default\.parallelism|sql\.(?!catalog\.|.*(?i:secret|password|token|key|url)).*)")
+KEPT_SETTINGS = re.compile(r"spark\.(default\.parallelism|sql\.(?!catalog\.|.*(?i:secret|password|token|key$)).*)")
 
 
 class Scheduler:
@@ -32,6 +33,7 @@ class Scheduler:
         self.last_time = 0
         # Whether the batch that runs may have run before a restart.
         self.may_repeat = False
+        self.expects_restart = False
         self.failure: BaseException | None = None
         self.ended = threading.Event()
         self.thread: threading.Thread | None = None
@@ -92,6 +94,8 @@ class Scheduler:
         except Exception as error:  # noqa: BLE001
             # The stream gives right rows all the same. It is the restart that has to be refused.
             self._definition.update(graph=b"", refusal=f"its functions could not be saved: {error}")
+            if self.expects_restart:
+                print(f"warning: this stream cannot go on after a restart: {error}", file=sys.stderr)
 
     def stop(self, is_graceful: bool) -> None:
         """A graceful stop waits for the batches of all that has been received."""
@@ -106,7 +110,7 @@ class Scheduler:
 
     def _run(self) -> None:
         try:
-            self._catch_up()
+            # As in Spark, a restart runs the batches of the time in between, too.
             while self._wait_for(self.last_time + self.interval):
                 self._run_batch(self.last_time + self.interval)
         except BaseException as error:  # noqa: BLE001
@@ -115,14 +119,6 @@ class Scheduler:
                 self.failure = error
                 traceback.print_exc()
                 self.stop(is_graceful=False)
-
-    def _catch_up(self) -> None:
-        """After a restart: finishes the windows that had begun, and skips the empty batches from there until now."""
-        if self.may_repeat:
-            until = self.last_time + max(node.remembered for node in self._nodes)
-            while self.last_time < until and self._wait_for(self.last_time + self.interval):
-                self._run_batch(self.last_time + self.interval)
-            self.last_time += max(now_ms() - self.last_time, 0) // self.interval * self.interval
 
     def _wait_for(self, time: int) -> bool:
         """Whether the batch of this time is to run."""

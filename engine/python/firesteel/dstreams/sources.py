@@ -35,7 +35,7 @@ class Source(Node):
         raise NotImplementedError
 
     def compute(self, time: int, scheduler: Scheduler) -> Any:
-        """For a time that a restart has skipped."""
+        """For a batch before a restart that had no input."""
         return scheduler.context.emptyRDD()
 
     def start(self) -> None:
