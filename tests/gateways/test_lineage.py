@@ -22,8 +22,8 @@ with contextlib.suppress(Exception):
 PARENT = "0194a7f0-0000-7000-8000-000000000001"
 
 
-def run(site, **settings):
-    (site.home / "job.py").write_text(JOB)
+def run(site, job=JOB, **settings):
+    (site.home / "job.py").write_text(job)
     flags = [f"--conf=spark.openlineage.{key}={value}" for key, value in settings.items()]
     listener = "--conf=spark.extraListeners=io.openlineage.spark.agent.OpenLineageSparkListener"
     return ended(site.start("spark-submit", "--master=local[2]", listener, *flags, "job.py"))
@@ -82,3 +82,27 @@ def test_a_server_that_never_answers_fails_no_job(site):
 
     assert "|    3|" in printed
     assert said.count("OpenLineage events do not reach") == 1 and "dummy" not in said, said
+
+
+def test_a_database_is_named_without_its_login(site):
+    names = {
+        "jdbc:teradata://127.0.0.1/DATABASE=shop,USER=ann,PASSWORD=dummy": ("teradata://127.0.0.1", "shop.orders"),
+        "jdbc:db2://127.0.0.1:1/SHOP:password=dummy;user=ann;": ("db2://127.0.0.1:1", "SHOP.orders"),
+        "jdbc:oracle:thin:ann/dummy@tcps://127.0.0.1:1/shop": ("oracle://127.0.0.1:1", "shop.orders"),
+        "jdbc:oracle:thin:@127.0.0.1:1:shop": ("oracle://127.0.0.1:1", "shop.orders"),
+        "jdbc:sqlserver://127.0.0.1;password=a@dummy;databaseName=shop": ("sqlserver://127.0.0.1:1433", "shop.orders"),
+    }
+    # No driver is given, so each write fails before it connects.
+    job = f"""
+import contextlib
+from pyspark.sql import SparkSession
+for url in {list(names)}:
+    with contextlib.suppress(Exception):
+        SparkSession.builder.getOrCreate().range(1).write.jdbc(url, "orders")
+"""
+    run(site, job, **{"transport.type": "file", "transport.location": "events.json"})
+
+    text = (site.home / "events.json").read_text()
+    outputs = [json.loads(line)["outputs"][0] for line in text.splitlines()[::2]]
+    assert [(output["namespace"], output["name"]) for output in outputs] == list(names.values())
+    assert "dummy" not in text

@@ -107,22 +107,57 @@ fn on_server<'a>(option: impl Fn(&str) -> Option<&'a str>) -> Option<(String, St
     }
 
     let table = option("dbtable").filter(|table| !table.contains('('))?;
-    let (kind, rest) = option("url")?.strip_prefix("jdbc:")?.split_once("://")?;
-    let address = rest.split(['?', ';']).next()?.rsplit('@').next()?;
-    let (host, database) = address.split_once('/').unwrap_or((address, ""));
-    let with_port = |port: u16| if host.contains(':') { host.to_owned() } else { format!("{host}:{port}") };
-    Some(match kind {
-        "postgresql" if table.contains('.') => {
-            (format!("postgres://{}", with_port(5432)), format!("{database}.{table}"))
-        }
-        "postgresql" => (format!("postgres://{}", with_port(5432)), format!("{database}.public.{table}")),
-        _ => {
-            let host = if kind == "mysql" { with_port(3306) } else { host.to_owned() };
-            let is_whole = database.is_empty() || table.contains('.');
-            (
-                format!("{kind}://{host}"),
-                if is_whole { table.to_owned() } else { format!("{database}.{table}") },
-            )
-        }
-    })
+    let JdbcPlace { kind, host, database } = JdbcPlace::of(option("url")?)?;
+    let (scheme, port) = match kind {
+        "postgresql" => ("postgres", ":5432"),
+        "mysql" | "mariadb" => (kind, ":3306"),
+        "oracle" => (kind, ":1521"),
+        "sqlserver" => (kind, ":1433"),
+        _ => (kind, ""),
+    };
+    let name = match (kind, table.contains('.')) {
+        ("postgresql", false) => format!("{database}.public.{table}"),
+        ("mysql" | "mariadb", true) => table.to_owned(),
+        _ if database.is_empty() => table.to_owned(),
+        _ => format!("{database}.{table}"),
+    };
+    Some((format!("{scheme}://{host}{}", if host.contains(':') { "" } else { port }), name))
+}
+
+/// The parts of a JDBC URL that name a database. Each driver has its own syntax for logins, so only plain words are taken.
+struct JdbcPlace<'a> {
+    kind: &'a str,
+    /// With its port.
+    host: &'a str,
+    database: &'a str,
+}
+
+impl<'a> JdbcPlace<'a> {
+    fn of(url: &'a str) -> Option<Self> {
+        let word = |text: &'a str| {
+            text.split(|c: char| !c.is_alphanumeric() && !"_-.".contains(c)).next().unwrap_or_default()
+        };
+        let url = url.trim().strip_prefix("jdbc:")?;
+        let kind = word(url);
+        let rest = match kind {
+            "oracle" => url.rsplit_once('@')?.1.rsplit("//").next()?,
+            _ => url.split_once("://")?.1,
+        };
+        let (authority, rest) = rest.split_at(rest.find(['/', '?', ';']).unwrap_or(rest.len()));
+        let authority = authority.rsplit('@').next()?;
+
+        let host = word(authority);
+        let port =
+            authority[host.len()..].strip_prefix(':').map(word).filter(|port| port.parse::<u16>().is_ok());
+        let (host, after_port) = authority.split_at(host.len() + port.map_or(0, |port| 1 + port.len()));
+        let property = rest.split(['/', '?', ';', ',', '&']).find_map(|pair| {
+            let (name, value) = pair.split_once('=')?;
+            ["database", "databasename"].contains(&name.to_lowercase().as_str()).then_some(value)
+        });
+        let in_path = rest.strip_prefix('/').filter(|path| !path[word(path).len()..].starts_with('='));
+        // Oracle's older form is HOST:PORT:SID.
+        let sid = after_port.strip_prefix(':').filter(|_| kind == "oracle");
+        let database = word(property.or(in_path).or(sid).unwrap_or_default());
+        (!host.is_empty()).then_some(Self { kind, host, database })
+    }
 }
