@@ -59,3 +59,20 @@ def test_a_missing_driver_is_named_and_its_password_is_not(site):
     job = [JOBS / "interrupted_write.py", "jdbc:oracle:thin:scott/dummy@127.0.0.1:1/x", "count"]
     _, said = ended(site.start("spark-submit", "--master=local[2]", *job), 1)
     assert "jdbc:oracle without its JDBC driver" in said and "--jars" in said and "dummy" not in said, said
+
+
+@pytest.mark.long
+def test_a_table_that_others_refer_to_is_not_replaced(site):
+    (site.home / "job.py").write_text(f"""
+import contextlib
+from pyspark.sql import SparkSession
+
+spark, url = SparkSession.builder.getOrCreate(), "{url(site, "h2")}"
+tables = "CREATE TABLE parents (id SMALLINT PRIMARY KEY) AS SELECT 7; CREATE TABLE children (id SMALLINT REFERENCES parents)"
+spark.read.jdbc(url, "parents", properties={{"sessionInitStatement": tables}})
+with contextlib.suppress(Exception):
+    spark.range(3).write.jdbc(url, "parents", "overwrite")
+    print("replaced")
+print(spark.read.jdbc(url, "parents").where("id < 100000").collect())
+""")
+    assert site.output("spark-submit", "--master=local[2]", "--jars", JARS["h2"], "job.py") == "[Row(ID=7)]\n"

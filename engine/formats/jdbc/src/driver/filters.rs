@@ -67,8 +67,14 @@ impl Translator<'_> {
         (self.column)(&value.try_as_col()?.name)
     }
 
-    fn parameter(&mut self, constant: &Expr, accessor: Accessor) -> Option<&'static str> {
-        self.parameters.push((constant.as_literal().filter(|value| !value.is_null())?.clone(), accessor));
-        (self.parameters.len() <= PARAMETERS_MAX).then_some("?")
+    fn parameter(&mut self, constant: &Expr, accessor: Accessor) -> Option<String> {
+        self.nodes += 1;
+        let value = constant.as_literal().filter(|value| !value.is_null() && self.nodes <= PARAMETERS_MAX)?;
+        // Derby gives a parameter its column's type, and refuses a number beyond that.
+        if value.data_type().is_integer() {
+            return Some(value.to_string());
+        }
+        self.parameters.push((value.clone(), accessor));
+        Some("?".to_owned())
     }
 }

@@ -103,7 +103,7 @@ impl DriverWrite {
         let is_atomic = wants_atomic && connection.has_transactions;
         let is_new = !matches!(self.target, Target::Kept { .. });
         if is_atomic && is_new && !connection.has_transactional_ddl {
-            return self.publish_by_renaming(&mut connection).await;
+            return self.publish_by_renaming(&mut connection).await.map(|()| Vec::new());
         }
 
         if is_atomic {
@@ -132,7 +132,7 @@ impl DriverWrite {
         Ok(Vec::from_iter((wants_atomic && !is_atomic).then_some(no_transactions)))
     }
 
-    async fn publish_by_renaming(&mut self, connection: &mut Connection) -> Result<Vec<String>> {
+    async fn publish_by_renaming(&mut self, connection: &mut Connection) -> Result<()> {
         let table = self.options.from.clone();
         let (schema, name) = table.split_at(name_start(&table));
         let unique = &uuid::Uuid::new_v4().simple().to_string()[..12];
@@ -150,15 +150,19 @@ impl DriverWrite {
 
         let publish = vendor.rename_table(schema, &new, name);
         if matches!(self.target, Target::Missing) {
-            connection.execute(&[&publish]).await?;
-            return connection.texts(&["at end"]).await;
+            return connection.execute(&[&publish]).await;
         }
         connection.execute(&[&vendor.rename_table(schema, name, &old), &publish]).await?;
-        connection.texts(&["at end"]).await?;
-        let dropped = connection.execute(&[&format!("DROP TABLE {schema}{old}")]).await;
-        let notice =
-            |error: SourceError| format!("the old rows of {table} stay in {schema}{old}: {}", error.message);
-        Ok(Vec::from_iter(dropped.err().map(notice)))
+        // A foreign key or a view has followed the old table to its new name. Spark's DROP fails for those, too.
+        match connection.execute(&[&format!("DROP TABLE {schema}{old}")]).await {
+            Err(mut error) if !error.is_retryable => {
+                connection.execute(&[&vendor.rename_table(schema, name, &new), &restore]).await?;
+                error.message =
+                    format!("{table} cannot be replaced: {}; truncate=true keeps the table", error.message);
+                Err(error)
+            }
+            dropped => dropped,
+        }
     }
 
     async fn load(&mut self, connection: &mut Connection, table: &str) -> Result<()> {
