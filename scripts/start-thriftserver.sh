@@ -3,7 +3,7 @@
 #
 # usage: scripts/start-thriftserver.sh [--master MASTER_URL] [--hiveconf KEY=VALUE] [--conf KEY=VALUE] ...
 #
-# It takes the options of Spark's script of this name. `submit thrift-server --help` lists them all.
+# It takes the usual options of Spark's script of this name. `submit thrift-server --help` lists them all.
 set -eu
 . "$(dirname "$0")/common.sh"
 

@@ -9,7 +9,7 @@ pub use commands::{
     Command, ConfigCommand, ListFormat, MastersCommand, QueuesCommand, StandingCommand, UsageByArg,
     UsageFormat, WorkersCommand,
 };
-pub use submission::{DeployModeArg, OwnModule, ResultFormat, Submission};
+pub use submission::{DeployModeArg, OwnModule, ResultFormat, Submission, is_built_in};
 pub use syncs::{SourceCommand, SyncCommand};
 
 use crate::commands::spark::application_id;

@@ -366,7 +366,7 @@ fn local_jar(library: &str, is_for_jar: bool) -> Option<PathBuf> {
 }
 
 /// Whether a Maven coordinate or the path of a jar is that of something that is built in.
-fn is_built_in(package: &str) -> bool {
+pub fn is_built_in(package: &str) -> bool {
     const ARTIFACTS: [&str; 20] = [
         "aws-java-sdk",
         "graphframes",

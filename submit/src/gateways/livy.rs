@@ -254,7 +254,10 @@ async fn create(
         Ok(client(&leader).submit_application(caller.request(request.clone())).await?.into_inner())
     });
 
-    let description = batch::description(&caller.application(&submitted.await?.application_id).await?);
+    let mut description = batch::description(&caller.application(&submitted.await?.application_id).await?);
+    if let Some(warning) = super::unfetched_packages(spec) {
+        description["log"] = json!([format!("warning: {warning}")]);
+    }
     let location = format!("/batches/{}", description["id"]);
     Ok((StatusCode::CREATED, [(header::LOCATION, location)], Json(description)).into_response())
 }

@@ -8,14 +8,14 @@ mod thrift;
 pub use livy::serve as serve_livy;
 pub use thrift::{ThriftFlags, serve as serve_thrift};
 
-use crate::cli::{Common, Submission};
+use crate::cli::{Common, Submission, is_built_in};
 use crate::exit::Failure;
 use crate::security::Security;
 use crate::settings::{self, Sources};
 use crate::spark_commands::SparkCommand;
 use clap::Args;
 use firesteel_common::settings::MASTER;
-use firesteel_common::{GatewayPort, MasterUrl};
+use firesteel_common::{ApplicationSpec, GatewayPort, MasterUrl};
 use firesteel_proto::channel::is_loopback;
 use std::path::PathBuf;
 
@@ -59,6 +59,15 @@ impl GatewayFlags {
         }
         Ok(GatewayPort { host, port: self.port.unwrap_or(port), tls, ready_file: self.ready_file.clone() })
     }
+}
+
+/// A warning, unless Spark fetches the packages or the engine has what they hold.
+fn unfetched_packages(spec: &ApplicationSpec) -> Option<String> {
+    let packages =
+        spec.conf.get("spark.jars.packages").filter(|_| !spec.runs_on_spark())?.split(',').map(str::trim);
+    let missing = Vec::from_iter(packages.filter(|package| !package.is_empty() && !is_built_in(package)));
+    (!missing.is_empty())
+        .then(|| format!("these packages are not fetched, so name their jars: {}", missing.join(", ")))
 }
 
 /// The cluster behind a gateway.

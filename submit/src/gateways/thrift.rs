@@ -5,12 +5,14 @@ use crate::cli::{Common, Submission};
 use crate::exit::Failure;
 use crate::settings;
 use clap::Args;
+use firesteel_common::pyspark::HIVE_VARIABLES;
 use firesteel_common::settings::{DEPLOY_MODE, MASTER, SECURITY_DIR, TIME_ZONE};
 use firesteel_common::{ApplicationKind, Program, PySpark, ThriftLaunch};
 use firesteel_proto::channel::authority;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
 
 const HIVE_SERVER: &str = "spark.hadoop.hive.server2.";
 
@@ -45,6 +47,27 @@ pub struct ThriftFlags {
     /// The same
     #[arg(long, value_name = "N")]
     total_executor_cores: Option<String>,
+    /// The same
+    #[arg(long, value_name = "N")]
+    driver_cores: Option<String>,
+    /// What `${NAME}` stands for in SQL; may be repeated
+    #[arg(long, value_name = "NAME=VALUE")]
+    hivevar: Vec<String>,
+    /// The jars of JDBC drivers, at paths that the workers have, too
+    #[arg(long, value_name = "FILE,…", value_delimiter = ',')]
+    jars: Vec<PathBuf>,
+    /// The same, with colons between them
+    #[arg(long, value_name = "PATH")]
+    driver_class_path: Option<String>,
+    /// Those that are not built in get a warning
+    #[arg(long, hide = true)]
+    packages: Option<String>,
+    /// Spark's server knows only this one
+    #[arg(long, hide = true, value_parser = ["client"])]
+    deploy_mode: Option<String>,
+    /// There is no JVM to tune
+    #[arg(long, hide = true, allow_hyphen_values = true)]
+    driver_java_options: Option<String>,
 }
 
 impl ThriftFlags {
@@ -55,6 +78,7 @@ impl ThriftFlags {
             ("app.name", &self.name),
             ("queue", &self.queue),
             ("driver.memory", &self.driver_memory),
+            ("driver.cores", &self.driver_cores),
             ("executor.memory", &self.executor_memory),
             ("executor.cores", &self.executor_cores),
             ("executor.instances", &self.num_executors),
@@ -63,7 +87,25 @@ impl ThriftFlags {
         let of_flags = of_flags
             .into_iter()
             .filter_map(|(name, value)| Some(format!("firesteel.{name}={}", value.as_ref()?)));
-        self.gateway.conf.iter().cloned().chain(of_hive).chain(of_flags).collect()
+        let jars =
+            self.jars.iter().filter_map(|jar| Some(std::path::absolute(jar).ok()?.display().to_string()));
+        let of_spark = [
+            ("jars", (!self.jars.is_empty()).then(|| Vec::from_iter(jars).join(","))),
+            ("jars.packages", self.packages.clone()),
+            ("driver.extraClassPath", self.driver_class_path.clone()),
+        ];
+        let of_spark =
+            of_spark.into_iter().filter_map(|(name, value)| Some(format!("spark.{name}={}", value?)));
+        let variables = self.hivevar.iter().map(|pair| format!("{HIVE_VARIABLES}{pair}"));
+        self.gateway
+            .conf
+            .iter()
+            .cloned()
+            .chain(of_hive)
+            .chain(variables)
+            .chain(of_flags)
+            .chain(of_spark)
+            .collect()
     }
 }
 
@@ -133,6 +175,10 @@ fn session_settings(
         settings::resolve(common, submission, &backend.sources, ApplicationKind::Program(script), "")?;
     if resolved.spec.runs_on_spark() {
         return Err(Failure::usage(firesteel_common::submission::InvalidSubmission::NotForSpark));
+    }
+
+    if let Some(warning) = super::unfetched_packages(&resolved.spec) {
+        crate::exit::warn(&warning, "");
     }
 
     let own = [MASTER.about.name, SECURITY_DIR.about.name, DEPLOY_MODE.about.name];
