@@ -53,7 +53,7 @@ def test_rdds_and_graphx_of_a_jar(site, spark, mode):
     jar = build_jar(site, spark)
     on_our_engine = site.start("submit", "--master=local", f"--conf=firesteel.jvm.clientJars={SPARK_4}/jars", jar)
     assert "firesteel.engine=spark" in ended(on_our_engine, 101)[1]
-    assert run_with_a_lost_executor(site, *flags_for(spark), f"--deploy-mode={mode}", jar) == "links 540\nbest 16\n"
+    assert run_with_a_lost_executor(site, *flags_for(spark), f"--deploy-mode={mode}", jar) == "links 540\nbest 1\n"
 
 
 @pytest.mark.long

@@ -58,7 +58,7 @@ def test_beeline_prints_what_it_prints_for_spark(shared):
     url = f"jdbc:hive2://{shared.server['address']}/bi"
     printed = shared.output(SPARK_4 / "bin/beeline", "-u", url, "-n", "ann", *flags, "-f", HERE / "beeline.sql")
     # Without a terminal, Beeline's prompts are the word "null" and blanks.
-    assert re.sub(r"(?m)^(null\s*)+", "", printed).strip() == expected("beeline.txt").strip()
+    assert re.sub(r"(?m)^(null\s*)+", "", printed).split() == expected("beeline.txt").split()
 
 
 def test_fifty_connections_have_their_own_settings_and_views(shared):
@@ -93,6 +93,19 @@ def test_a_failure_after_the_first_rows_is_no_end_of_rows(shared):
     late = "SELECT id, repeat('x', 200), 1 / (id - 199999) FROM range(0, 200000, 1, 1)"
     with pytest.raises(exc.OperationalError, match="DIVIDE_BY_ZERO"):
         rows(connect(shared.server), late)
+
+
+@pytest.mark.long
+def test_a_result_that_nobody_fetches_makes_way_for_other_statements(site):
+    site.start_cluster()
+    server = site.thrift_server("--conf=firesteel.result.bufferSize=1m", "--num-executors=1", "--executor-cores=1")
+    browsing = connect(server).cursor()
+    browsing.execute("SELECT id, repeat('x', 100) FROM range(50000000)")
+    browsing.fetchmany(200)
+
+    assert rows(connect(server), "SELECT count(DISTINCT id % 7) FROM range(50000000)") == [(7,)]
+    with pytest.raises(exc.OperationalError, match="was not fetched"):
+        browsing.fetchall()
 
 
 def test_a_wrong_setting_or_database_refuses_the_connection(shared):

@@ -25,7 +25,7 @@ use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status, Streaming};
 
-/// What pages call this client's queries. It holds one batch at a time, so `spark.driver.maxResultSize` does not bind it.
+/// What pages call this client's queries. For these, a driver answers a query's text with its rows.
 pub(crate) const LABEL: &str = "SQL client";
 /// For how long no master may answer.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -238,6 +238,9 @@ impl RemoteSession {
         let mut execution = Execution::new(self, OpType::Command(command));
         let mut encoded = prost::bytes::Bytes::new();
         while let Some(answer) = execution.next().await? {
+            if let Some(schema) = &answer.schema {
+                return Rows::of(schema, execution);
+            }
             if let Some(ResponseType::SqlCommandResult(result)) = answer.response_type {
                 encoded = result.relation;
             }
@@ -245,6 +248,7 @@ impl RemoteSession {
 
         let relation = wire::Relation::decode(encoded.clone()).map_err(|_| unexpected("no relation"))?;
         let Some(RelType::LocalRelation(local)) = relation.rel_type else {
+            // The driver is of an older release.
             return self.rows(encoded).await;
         };
         let ready = local.data.as_deref().map(batches::read).transpose()?.map(|(_, batches)| batches);
@@ -275,8 +279,7 @@ impl RemoteSession {
         let mut execution = Execution::new(self, OpType::Root(relation));
         while let Some(answer) = execution.next().await? {
             if let Some(schema) = &answer.schema {
-                let fields = fields(tree_type(schema)?)?;
-                return Ok(Rows { fields, ready: VecDeque::new(), execution: Some(execution) });
+                return Rows::of(schema, execution);
             }
         }
         Err(unexpected("no schema"))
@@ -323,6 +326,10 @@ pub struct Rows {
 }
 
 impl Rows {
+    fn of(schema: &wire::DataType, execution: Execution) -> Result<Self, RemoteError> {
+        Ok(Self { fields: fields(tree_type(schema)?)?, ready: VecDeque::new(), execution: Some(execution) })
+    }
+
     pub async fn next(&mut self) -> Result<Option<RecordBatch>, RemoteError> {
         while self.ready.is_empty()
             && let Some(execution) = &mut self.execution

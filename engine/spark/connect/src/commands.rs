@@ -105,6 +105,12 @@ fn sql(
     let (cx, statement) = cx.prepare(statement).map_err(located)?;
     let cx = &cx;
     let relation = match statement {
+        // A gateway wants the rows now, so the query is not resolved a second time.
+        Statement::Query(query)
+            if cx.label == crate::client::LABEL && !matches!(query.node, Node::Catalog { .. }) =>
+        {
+            return crate::execute::stream_rows(cx, &cx.resolve(&query).map_err(located)?, answers);
+        }
         // Its text alone does not say what it is.
         Statement::Query(query) if is_dynamic && !matches!(query.node, Node::Catalog { .. }) => {
             let relation_id = uuid::Uuid::new_v4().to_string();

@@ -9,7 +9,7 @@ use crate::protocol::execute_plan_response::{ArrowBatch, Metrics, ResponseType};
 use crate::protocol::{self as wire, ExecutePlanResponse};
 use crate::{commands, stream_commands};
 use arrow::array::RecordBatch;
-use firesteel_spark_plans::Finish;
+use firesteel_spark_plans::{Finish, Resolved};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::batches::Encoder;
 use firesteel_spark_tree::{Condition, Field, Node, Relation};
@@ -33,8 +33,7 @@ pub fn execute(
     takes_chunks: bool,
 ) -> Result<(), Condition> {
     // An iterator holds one batch at a time. A plain client does not say whether it is one.
-    let is_collected =
-        !(cx.label.is_empty() || cx.label.contains("toLocalIterator") || cx.label == crate::client::LABEL);
+    let is_collected = !(cx.label.is_empty() || cx.label.contains("toLocalIterator"));
     let delivery = Delivery { bytes_max: cx.engine.result_max().filter(|_| is_collected), takes_chunks };
     let mut reader = Reader::new(cx.session);
     let plan = reader.plan(plan)?;
@@ -44,7 +43,7 @@ pub fn execute(
         cx.label = format!("{}{}", action(&plan), site.unwrap_or_default());
     }
     let outcome = match plan {
-        Plan::Rows(relation) => rows(cx, &relation, answers, delivery),
+        Plan::Rows(relation) => cx.resolve(&relation).and_then(|query| rows(cx, &query, answers, delivery)),
         Plan::Command(command) if stream_commands::is_command(&command) => {
             stream_commands::execute(cx, session, reader, *command, answers)
         }
@@ -75,17 +74,25 @@ fn action(plan: &Plan) -> &'static str {
     }
 }
 
+/// For a client that holds one batch at a time.
+pub fn stream_rows(
+    cx: &StatementContext<'_>,
+    query: &Resolved,
+    answers: &Answering<'_>,
+) -> Result<(), Condition> {
+    rows(cx, query, answers, Delivery { bytes_max: None, takes_chunks: false })
+}
+
 fn rows(
     cx: &StatementContext<'_>,
-    relation: &Relation,
+    query: &Resolved,
     answers: &Answering<'_>,
     delivery: Delivery,
 ) -> Result<(), Condition> {
-    let query = cx.resolve(relation)?;
     let mut sender = Sender::begin(cx, &query.fields(), answers, delivery)?;
     match &query.finish {
         Finish::Stream => cx.run(cx.query(query.plan()?))?.try_for_each(|batch| sender.send(&batch?))?,
-        _ => cx.collect(&query)?.iter().try_for_each(|batch| sender.send(batch))?,
+        _ => cx.collect(query)?.iter().try_for_each(|batch| sender.send(batch))?,
     }
     cx.report_at_end(&query.observed)?;
     sender.end()
