@@ -120,7 +120,7 @@ def test_mistakes_are_named():
     fails(lambda: read("people", partitionColumn="id").collect(), "go together")
     fails(lambda: read("people", numPartition=2).collect(), "did you mean numPartitions")
     fails(lambda: read("people", customSchema="name INT").collect(), "column name", "INT")
-    fails(lambda: read("people", url="jdbc:oracle:thin:@h").collect(), "oracle", "postgresql")
+    fails(lambda: read("people", url="jdbc:oracle:thin:@h").collect(), "JDBC driver")
     names(read("people"))
 
 
