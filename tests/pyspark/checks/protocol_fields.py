@@ -31,7 +31,8 @@ def declared_fields() -> set[tuple[str, str, int]]:
 def unread_fields() -> Iterator[str]:
     declared = declared_fields()
     messages = {message for message, _, _ in declared}
-    code = "".join(file.read_text() for file in CONNECT.glob("src/**/*.rs"))
+    # What our own client fills in says nothing of what the server reads.
+    code = "".join(file.read_text() for file in CONNECT.glob("src/**/*.rs") if file != CONNECT / "src/client.rs")
     words = set(re.findall(r"\w+", re.sub(r"//.*|_", "", code).lower()))
 
     service = base_pb2.DESCRIPTOR.services_by_name["SparkConnectService"]
