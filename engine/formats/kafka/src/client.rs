@@ -26,6 +26,12 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Must come before anything else uses OpenSSL. If librdkafka starts it, OpenSSL frees its state when the process exits,
+/// and the thread of an idle client that reconnects just then crashes the process.
+pub fn keep_openssl_until_exit() {
+    openssl::init();
+}
+
 /// Idle clients, the longest idle first. One that has failed is not put back.
 pub struct Pool<C>(Mutex<Vec<(ClientConfig, C)>>);
 
@@ -36,6 +42,7 @@ impl<C: FromClientConfigAndContext<Errors> + Send + 'static> Pool<C> {
             return Ok(idle.remove(at).1);
         }
         drop(idle);
+        keep_openssl_until_exit();
         let mut native: rdkafka::ClientConfig = config.properties.clone().into_iter().collect();
         // Otherwise it writes to standard error what its errors say too.
         native.set_log_level(RDKafkaLogLevel::Emerg).set("log_level", "0");

@@ -2,6 +2,7 @@
 //!
 //! The crates for JKS need a trust store's password, which Java does not, and take only ASCII in it.
 
+use crate::client::keep_openssl_until_exit;
 use openssl::pkcs12::Pkcs12;
 use openssl::provider::Provider;
 use openssl::sha::sha1;
@@ -29,6 +30,7 @@ pub struct StorePasswords<'a> {
 
 /// The content says what it is.
 pub fn read(bytes: &[u8], passwords: &StorePasswords<'_>) -> Result<StoreContent, &'static str> {
+    keep_openssl_until_exit();
     if bytes.starts_with(&JKS_MAGIC) {
         return jks(bytes, passwords);
     }

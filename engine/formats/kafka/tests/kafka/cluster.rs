@@ -35,6 +35,8 @@ impl Cluster {
     pub fn new(partitions: i32) -> Self {
         static NEXT: AtomicUsize = AtomicUsize::new(0);
 
+        // The mock is a client too, and comes before ours: see `keep_openssl_until_exit`.
+        openssl::init();
         let mock = MockCluster::new(1).unwrap();
         mock.create_topic("orders", partitions, 1).unwrap();
         Self { mock, client_id: format!("test-{}", NEXT.fetch_add(1, Ordering::Relaxed)) }

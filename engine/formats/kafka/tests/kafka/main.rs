@@ -2,6 +2,7 @@
 
 mod cluster;
 mod config;
+mod exit;
 mod offsets;
 mod options;
 mod read;
