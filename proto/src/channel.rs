@@ -168,15 +168,29 @@ pub async fn connect_transport(
     connect_endpoint(endpoint(address)?, address, tls).await
 }
 
-/// Speaks gRPC over a connection that is there already, and ends with it. A call that nobody reads fills only its own window.
+/// As [`connect_transport`], for streams whose reader may pause for any time while other calls go on.
+pub async fn connect_for_streams(
+    address: &str,
+    tls: Option<&ClientTls>,
+) -> Result<tonic::transport::Channel, ConnectError> {
+    connect_endpoint(with_a_window_for_each_call(endpoint(address)?), address, tls).await
+}
+
+/// An adaptive window is as large for one call as for its connection, so one call that nobody reads would stop all others.
+fn with_a_window_for_each_call(endpoint: Endpoint) -> Endpoint {
+    endpoint
+        .http2_adaptive_window(false)
+        .initial_stream_window_size(CALL_WINDOW_BYTES)
+        .initial_connection_window_size(256 * CALL_WINDOW_BYTES)
+}
+
+/// Speaks gRPC over a connection that is there already, and ends with it.
 pub async fn connect_over(connection: DuplexStream) -> Result<tonic::transport::Channel, ConnectError> {
     let mut connection = Some(TokioIo::new(connection));
     let once = tower::service_fn(move |_: http::Uri| {
         std::future::ready(connection.take().ok_or(std::io::Error::from(std::io::ErrorKind::NotConnected)))
     });
-    let endpoint = Endpoint::from_static("http://localhost")
-        .initial_stream_window_size(CALL_WINDOW_BYTES)
-        .initial_connection_window_size(256 * CALL_WINDOW_BYTES);
+    let endpoint = with_a_window_for_each_call(Endpoint::from_static("http://localhost"));
     endpoint.connect_with_connector(once).await.map_err(|error| unreachable("the tunnel's end", &error))
 }
 

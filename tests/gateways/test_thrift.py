@@ -96,16 +96,18 @@ def test_a_failure_after_the_first_rows_is_no_end_of_rows(shared):
 
 
 @pytest.mark.long
-def test_a_result_that_nobody_fetches_makes_way_for_other_statements(site):
+@pytest.mark.parametrize("executors", [1, 2])
+def test_results_that_nobody_fetches_hold_up_no_other_statement(site, executors):
     site.start_cluster()
-    server = site.thrift_server("--conf=firesteel.result.bufferSize=1m", "--num-executors=1", "--executor-cores=1")
-    browsing = connect(server).cursor()
-    browsing.execute("SELECT id, repeat('x', 100) FROM range(50000000)")
-    browsing.fetchmany(200)
+    sizes = [f"--num-executors={executors}", "--executor-cores=1"]
+    server = site.thrift_server("--conf=firesteel.result.bufferSize=1m", *sizes)
+    browsing = [connect(server).cursor(arraysize=10_000) for _ in range(3)]
+    for cursor in browsing:
+        cursor.execute("SELECT id, repeat('x', 1000) FROM range(50000000)")
+        cursor.fetchmany(200)
 
-    assert rows(connect(server), "SELECT count(DISTINCT id % 7) FROM range(50000000)") == [(7,)]
-    with pytest.raises(exc.OperationalError, match="was not fetched"):
-        browsing.fetchall()
+    assert rows(connect(server), "SELECT count(DISTINCT id % 7) FROM range(5000000)") == [(7,)]
+    assert len({row[0] for row in browsing[0].fetchmany(30_000)}) == 30_000
 
 
 def test_a_wrong_setting_or_database_refuses_the_connection(shared):

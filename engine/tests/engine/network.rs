@@ -4,14 +4,20 @@ use bytes::Bytes;
 use firesteel_common::Secret;
 use firesteel_engine::network::AnswerHere;
 use firesteel_engine::transport::ApplicationChannels;
+use firesteel_proto::channel;
+use firesteel_proto::v1::TunnelChunk;
+use firesteel_proto::v1::worker_sessions_client::WorkerSessionsClient;
+use firesteel_proto::v1::worker_sessions_server::{WorkerSessions, WorkerSessionsServer};
+use futures::stream::{self, StreamExt};
 use http::{Request, Response};
 use http_body::{Body as _, Frame};
 use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::mpsc;
 use std::task::{Context, Poll};
-use tonic::Status;
+use std::time::Duration;
 use tonic::body::Body;
+use tonic::{Status, Streaming};
 use tower::{Layer, Service};
 
 fn request(path: &str) -> Request<Body> {
@@ -114,4 +120,40 @@ async fn all_who_need_an_address_share_one_connection() {
             }
         }
     }
+}
+
+/// Answers each call with a stream that never ends.
+struct Endless;
+
+#[tonic::async_trait]
+impl WorkerSessions for Endless {
+    type TunnelStream = stream::Repeat<Result<TunnelChunk, Status>>;
+
+    async fn tunnel(
+        &self,
+        _: tonic::Request<Streaming<TunnelChunk>>,
+    ) -> Result<tonic::Response<Self::TunnelStream>, Status> {
+        Ok(tonic::Response::new(stream::repeat(Ok(TunnelChunk { driver: None, data: vec![0; 64 << 10] }))))
+    }
+}
+
+#[tokio::test]
+async fn streams_that_nobody_reads_hold_up_no_other_call_to_an_executor() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let server = channel::server().add_service(WorkerSessionsServer::new(Endless));
+    tokio::spawn(server.serve_with_incoming(channel::incoming(listener, None)));
+    let channels =
+        ApplicationChannels::new(&Secret::new("t"), None, tokio::runtime::Handle::current()).unwrap();
+    let mut client = WorkerSessionsClient::new(channels.channel(&address).await.unwrap());
+
+    let calls = async {
+        let mut unread = Vec::new();
+        for _ in 0..8 {
+            unread.push(client.tunnel(stream::empty()).await.unwrap());
+        }
+        let read = client.tunnel(stream::empty()).await.unwrap().into_inner();
+        read.take(1_000).map(Result::unwrap).count().await
+    };
+    assert_eq!(tokio::time::timeout(Duration::from_secs(60), calls).await, Ok(1_000));
 }

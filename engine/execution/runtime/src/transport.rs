@@ -7,9 +7,10 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion_distributed::grpc::{BoxCloneSyncChannel, create_worker_client};
 use datafusion_distributed::{ChannelResolver, WorkerChannel};
 use firesteel_common::Secret;
+use firesteel_proto::channel::{connect_for_streams, connect_transport};
 use firesteel_proto::v1;
 use firesteel_proto::v1::shuffle_client::ShuffleClient;
-use firesteel_security::{ApplicationSecurity, ClientTls};
+use firesteel_security::ApplicationSecurity;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use http::{HeaderValue, header::AUTHORIZATION};
@@ -37,6 +38,12 @@ pub struct ApplicationChannels {
     in_process: Option<InProcess>,
     /// What executors get before their tasks.
     pub outbox: Arc<Outbox>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Peer {
+    Executor,
+    Worker,
 }
 
 type Dialed = Result<tonic::transport::Channel, Arc<DataFusionError>>;
@@ -81,12 +88,12 @@ impl ApplicationChannels {
 
     /// The channel to an executor at `HOST:PORT`; a failed connection is not remembered.
     pub async fn channel(&self, address: &str) -> Result<BoxCloneSyncChannel> {
-        self.dial(address, self.security.as_ref().map(|security| security.own.client())).await
+        self.dial(address, Peer::Executor).await
     }
 
     /// As [`Self::channel`], to a worker's own service.
     pub async fn worker(&self, address: &str) -> Result<BoxCloneSyncChannel> {
-        self.dial(address, self.security.as_ref().map(|security| &security.to_workers)).await
+        self.dial(address, Peer::Worker).await
     }
 
     /// On a new connection, and within [`ANSWER_TIMEOUT`]. Any answer will do.
@@ -106,7 +113,7 @@ impl ApplicationChannels {
         })
     }
 
-    async fn dial(&self, address: &str, tls: Option<&ClientTls>) -> Result<BoxCloneSyncChannel> {
+    async fn dial(&self, address: &str, peer: Peer) -> Result<BoxCloneSyncChannel> {
         if let Some(services) = &self.in_process {
             let services =
                 services.get().ok_or_else(|| exec_datafusion_err!("the local executor has not started"))?;
@@ -114,18 +121,25 @@ impl ApplicationChannels {
         }
         let connection = lock(&self.connections)
             .entry(address.to_owned())
-            .or_insert_with(|| self.connect(address.to_owned(), tls.cloned()))
+            .or_insert_with(|| self.connect(address.to_owned(), peer))
             .clone();
         let channel = connection.dial.await.map_err(DataFusionError::Shared)?;
         Ok(self.with_token(BoxCloneSyncChannel::new(channel)))
     }
 
     /// A dial that fails forgets itself: those who have waited for it may have given up.
-    fn connect(&self, address: String, tls: Option<ClientTls>) -> Connection {
+    fn connect(&self, address: String, peer: Peer) -> Connection {
         let began = Instant::now();
         let channels = self.clone();
         let dialing = self.network.spawn(async move {
-            let dialed = firesteel_proto::channel::connect_transport(&address, tls.as_ref()).await;
+            let security = channels.security.as_ref();
+            let dialed = match peer {
+                // The streams of a pipelined query stand still for as long as nobody fetches its result.
+                Peer::Executor => {
+                    connect_for_streams(&address, security.map(|known| known.own.client())).await
+                }
+                Peer::Worker => connect_transport(&address, security.map(|known| &known.to_workers)).await,
+            };
             dialed.inspect_err(|_| channels.forget_as_of(&address, began))
         });
 

@@ -78,10 +78,6 @@ impl Cursor {
         Ok(false)
     }
 
-    pub fn is_streaming(&self) -> bool {
-        self.rest.is_some()
-    }
-
     pub fn is_drained(&self) -> bool {
         self.ready.is_empty() && self.rest.is_none()
     }

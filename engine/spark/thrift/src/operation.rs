@@ -4,7 +4,7 @@ use crate::cursor::Cursor;
 use crate::wire::Writer;
 use firesteel_spark_connect::client::RemoteError;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::sync::{MappedMutexGuard, Mutex, MutexGuard, watch};
 use uuid::Uuid;
 
@@ -34,8 +34,6 @@ pub struct Operation {
     pub id: Uuid,
     state: watch::Sender<State>,
     cursor: Mutex<Option<Cursor>>,
-    /// When it has last begun or ended a step: the statement, or a page.
-    last_step: watch::Sender<Instant>,
 }
 
 impl Operation {
@@ -44,19 +42,13 @@ impl Operation {
         time_limit: Option<Duration>,
     ) -> Arc<Self> {
         let state = watch::Sender::new(State::Running);
-        let operation = Arc::new(Self {
-            id: Uuid::new_v4(),
-            state,
-            cursor: Mutex::default(),
-            last_step: watch::Sender::new(Instant::now()),
-        });
+        let operation = Arc::new(Self { id: Uuid::new_v4(), state, cursor: Mutex::default() });
         let own = Arc::clone(&operation);
         tokio::spawn(async move {
             tokio::select! {
                 outcome = work => match outcome {
                     Ok(cursor) => {
                         *own.cursor.lock().await = Some(cursor);
-                        own.last_step.send_replace(Instant::now());
                         own.move_to(State::Finished);
                     }
                     Err(error) => own.move_to(State::Failed(error)),
@@ -88,20 +80,8 @@ impl Operation {
         self.move_to(State::Cancelled);
     }
 
-    pub fn fail(&self, error: RemoteError) {
+    fn fail(&self, error: RemoteError) {
         self.move_to(State::Failed(error));
-    }
-
-    /// Whether its statement or its next page has taken so long.
-    pub fn waits_for(&self, time: Duration) -> bool {
-        (self.is_running() || self.cursor.try_lock().is_err()) && self.last_step.borrow().elapsed() > time
-    }
-
-    /// Whether the driver has more rows, and its client has asked for none for so long.
-    pub fn is_unread_for(&self, time: Duration) -> bool {
-        let is_streaming =
-            self.cursor.try_lock().is_ok_and(|cursor| cursor.as_ref().is_some_and(Cursor::is_streaming));
-        is_streaming && self.last_step.borrow().elapsed() > time
     }
 
     pub fn state(&self) -> State {
@@ -149,14 +129,12 @@ impl Operation {
         let mut cursor = self.cursor().await?;
         // A client that goes away meanwhile has lost those rows.
         let unfinished = CancelOnDrop(self);
-        self.last_step.send_replace(Instant::now());
         let page = tokio::select! {
             biased;
             error = self.failure() => Err(error),
             page = cursor.page(rows_max) => page,
         };
         std::mem::forget(unfinished);
-        self.last_step.send_replace(Instant::now());
         page.inspect_err(|error| self.fail(error.clone()))
     }
 }

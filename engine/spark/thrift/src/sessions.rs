@@ -15,8 +15,6 @@ use uuid::Uuid;
 const KEEP_ALIVE: Duration = Duration::from_secs(30);
 /// Of a session over HTTP, whose client may have gone without a word.
 const IDLE_MAX: Duration = Duration::from_secs(4 * 3600);
-/// See [`close_unread_results`].
-const STALL_MAX: Duration = Duration::from_secs(30);
 const SESSIONS_PER_LOGIN_MAX: usize = 1_000;
 /// PyHive leaves operations open, so beyond this the oldest that has ended is closed.
 const OPERATIONS_PER_SESSION_MAX: usize = 256;
@@ -211,24 +209,12 @@ impl Sessions {
 
     /// An application without open sessions ends by its own idle timeout.
     pub async fn look_after(&self) {
-        let open = || Vec::from_iter(locked(&self.open).values().cloned());
-        let keep_alive = async {
-            loop {
-                tokio::time::sleep(KEEP_ALIVE).await;
-                let open = open();
-                open.iter()
-                    .filter(|session| session.is_abandoned())
-                    .for_each(|session| self.close(session.id));
-                join_all(open.iter().map(|session| session.remote.get("spark.app.name"))).await;
-            }
-        };
-        let make_way = async {
-            loop {
-                tokio::time::sleep(STALL_MAX / 10).await;
-                close_unread_results(&open());
-            }
-        };
-        tokio::join!(keep_alive, make_way);
+        loop {
+            tokio::time::sleep(KEEP_ALIVE).await;
+            let open = Vec::from_iter(locked(&self.open).values().cloned());
+            open.iter().filter(|session| session.is_abandoned()).for_each(|session| self.close(session.id));
+            join_all(open.iter().map(|session| session.remote.get("spark.app.name"))).await;
+        }
     }
 
     pub async fn end_all(&self) {
@@ -236,23 +222,6 @@ impl Sessions {
         join_all(open.values().map(|session| session.remote.release())).await;
         let parents = std::mem::take(&mut *locked(&self.parents));
         join_all(parents.iter().map(async |(_, parent)| parent.lock().await.release().await)).await;
-    }
-}
-
-/// A large result that nobody fetches keeps its tasks on the executors, and the user's other statements would wait forever.
-fn close_unread_results(open: &[Arc<Session>]) {
-    let waits =
-        |session: &&Arc<Session>| locked(&session.operations).iter().any(|one| one.waits_for(STALL_MAX));
-    let waiting: Vec<&Login> = open.iter().filter(waits).map(|session| &session.login).collect();
-    for session in open.iter().filter(|session| waiting.contains(&&session.login)) {
-        for operation in locked(&session.operations).iter().filter(|one| one.is_unread_for(STALL_MAX)) {
-            let message = format!(
-                "this result was closed, because it was not fetched for {} s while another of your statements waited; \
-                 fetch it without a pause, or add a LIMIT",
-                STALL_MAX.as_secs()
-            );
-            operation.fail(RemoteError::new("57014", message));
-        }
     }
 }
 
