@@ -151,3 +151,26 @@ def test_airflows_sql_task_succeeds_and_fails(site):
     connection = {"conn_type": "spark_sql", "host": site.url.replace("firesteel:", "spark:")}
     assert "3.5" in ended(task(site, "sql", connection, sql="SELECT 7 / 2"))[0]
     assert "TABLE_OR_VIEW_NOT_FOUND" in ended(task(site, "sql", connection, sql="TABLE missing"), 1)[0]
+
+
+@pytest.mark.long
+def test_airflows_sql_task_is_killed_and_retried_through_a_failover(site):
+    site.start_cluster(masters=3)
+    site.env["AIRFLOW_CTX_TASK_ID"] = "sql"
+    connection = {"conn_type": "spark_sql", "host": site.url.replace("firesteel:", "spark:")}
+
+    def running(sql):
+        process = task(site, "sql", connection, sql=sql)
+        wait_until(lambda: process.poll() is not None or "running" in states(site))
+        return process
+
+    with running("SELECT count(DISTINCT id % 7) FROM range(100000000000000)") as process:
+        process.terminate()
+        process.communicate()
+    assert process.returncode == 1
+    wait_until(lambda: "running" not in states(site))
+    assert states(site) == ["killed"]
+
+    retry = running("SELECT concat('remainders ', count(DISTINCT id % 7)) FROM range(100000000)")
+    site.kill_first_master()
+    assert "remainders 7" in ended(retry)[0]

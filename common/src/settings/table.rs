@@ -89,7 +89,7 @@ table! {
             "Start the driver again when its process dies (cluster mode); as an attempt may be repeated, the result is copied here only once the application has ended";
         KILL_ON_EXIT: bool = FLAG,
             "firesteel.submit.killOnExit", "", "", "false",
-            "Kill a cluster-mode application when the command that waits for it is ended; true in Airflow's tasks where a standing cluster stands in for YARN or Kubernetes";
+            "Kill the application at once when the command that waits for it is ended; true in Airflow's tasks, in client mode and where a standing cluster stands in for YARN or Kubernetes";
     }
     // Type, reader, name, default, meaning.
     others {

@@ -1,6 +1,7 @@
 //! Client mode: the driver is our child, and ends with us.
 
 use super::driver::Driver;
+use super::kill_on_exit::{Watchdog, is_airflows_task};
 use super::submission::{repetition_hint, submit};
 use super::{
     Interrupts, Manager, Run, end_verb, is_about_the_process, next_redraw, outcome, presence, report_sight,
@@ -125,7 +126,15 @@ async fn attend(
     interrupts: &mut Interrupts,
 ) -> Result<Exit, Failure> {
     run.announce(submitted, reporter);
-    match wait(run, submitted, driver, reporter, interrupts).await {
+    // Masters cannot tell a killed driver from one that is cut off, and would keep its executors for two minutes.
+    let is_watched = matches!(run.manager, Manager::Cluster(_))
+        && run.settings.kill_on_exit.unwrap_or_else(is_airflows_task);
+    let watchdog = is_watched.then(|| Watchdog::start(run, &submitted.application_id)).transpose()?;
+    let waited = wait(run, submitted, driver, reporter, interrupts).await;
+    if let Some(watchdog) = watchdog {
+        watchdog.dismiss();
+    }
+    match waited {
         Ok(end) => conclude(run, end, driver, reporter).await,
         Err(Stop::Failed(failure)) if failure.exit == Exit::BrokenPipe => {
             // Nobody reads the result: nobody needs the application.

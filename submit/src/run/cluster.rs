@@ -1,6 +1,6 @@
 //! Cluster mode: ship the application, then watch and copy. The driver lives under a worker and does not need us.
 
-use super::kill_on_exit::Watchdog;
+use super::kill_on_exit::{Watchdog, is_airflows_task};
 use super::submission::{repetition_hint, submit};
 use super::{
     Interrupts, Run, end_verb, incomplete, is_about_the_process, next_redraw, outcome, report_sight,
@@ -63,8 +63,7 @@ pub async fn run(run: &Run, reporter: &mut Reporter, interrupts: &mut Interrupts
 
 /// Airflow would ask YARN or Kubernetes to kill the job, which know nothing of it.
 fn kills_on_exit(run: &Run) -> bool {
-    let is_airflows = || std::env::var_os("AIRFLOW_CTX_TASK_ID").is_some();
-    run.settings.kill_on_exit.unwrap_or_else(|| run.settings.instead_of.is_some() && is_airflows())
+    run.settings.kill_on_exit.unwrap_or_else(|| run.settings.instead_of.is_some() && is_airflows_task())
 }
 
 type LogCopy = Pin<Box<dyn Future<Output = Result<(), Failure>>>>;

@@ -8,6 +8,10 @@ use std::process::{Child, Command, Stdio};
 /// Runs its arguments if its standard input ends without a line.
 const WATCHDOG: &str = r#"read -r line || exec "$@""#;
 
+pub fn is_airflows_task() -> bool {
+    std::env::var_os("AIRFLOW_CTX_TASK_ID").is_some()
+}
+
 pub struct Watchdog(Child);
 
 impl Watchdog {
@@ -23,7 +27,7 @@ impl Watchdog {
         command.spawn().map(Self)
     }
 
-    /// The application has succeeded. A watchdog that is only dropped kills it, unless it has ended.
+    /// A watchdog that is only dropped kills the application, unless it has ended.
     pub fn dismiss(mut self) {
         if let Some(mut input) = self.0.stdin.take() {
             drop(input.write_all(b"\n"));
