@@ -1,8 +1,10 @@
 """firesteel.engine=spark: the user's own Spark as an application of the cluster."""
 
 import os
+import shutil
 import signal
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -86,6 +88,51 @@ def test_a_job_runs_on_one_executor_of_spark(site):
     (site.home / "job.py").write_text("import pyspark\nprint(pyspark.SparkContext().range(10, numSlices=1).sum())")
     printed, said = ended(site.start("submit", ON_SPARK, "--deploy-mode=cluster", "--num-executors=1", "job.py"))
     assert printed == "45\n" and "this runs on Spark 4.3.0" in said, said
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("mode", ["cluster", "client"])
+def test_executors_run_the_python_of_an_archive(site, mode):
+    site.start_cluster(f"--spark-home={SPARK_4}")
+    (python := site.home / "packed/bin/python").parent.mkdir(parents=True)
+    python.with_name("python3").write_text(f'#!/bin/sh\nSTARTED_AS=$0 exec {sys.executable} "$@"\n')
+    python.with_name("python3").chmod(0o755)
+    python.symlink_to("python3")
+    (site.home / "packed/words").write_text("packed")
+    archive = shutil.make_archive(site.home / "environment", "gztar", site.home / "packed")
+    (site.home / "job.py").write_text(
+        "import os, pyspark\n"
+        "look = lambda _: (os.environ['STARTED_AS'], open('env/words').read())\n"
+        "print(*pyspark.SparkContext().range(1, numSlices=1).map(look).first())"
+    )
+
+    flags = [*flags_for(SPARK_4), f"--deploy-mode={mode}", "--num-executors=1", f"--archives={archive}#env"]
+    printed = site.output("submit", *flags, "--conf=spark.pyspark.python=./env/bin/python", "job.py")
+    assert printed == "./env/bin/python packed\n"
+
+
+@pytest.mark.long
+def test_dynamic_allocation_grows_and_shrinks(site):
+    site.start_cluster(f"--spark-home={SPARK_4}")
+    allocation = {"enabled": "true", "minExecutors": 0, "maxExecutors": 2, "executorIdleTimeout": "2s"}
+    flags = [f"--conf=spark.dynamicAllocation.{name}={value}" for name, value in allocation.items()]
+    printed = site.output("submit", *flags_for(SPARK_4), *flags, JOBS / "elastic.py")
+    assert printed == "grown to 2\nshrunk\nsum 45\n"
+
+
+@pytest.mark.long
+def test_the_defaults_of_the_workers_spark_count(site):
+    (home := site.home / "spark/conf").mkdir(parents=True)
+    (home / "spark-defaults.conf").write_text("spark.team data\nspark.region north\nspark.master yarn\n")
+    shutil.copytree(SPARK_4 / "bin", home.parent / "bin")
+    for name in ("jars", "python"):
+        (home.parent / name).symlink_to(SPARK_4 / name)
+    site.start_cluster(f"--spark-home={home.parent}", f"--spark-home={SPARK_4}")
+    (site.home / "job.py").write_text(
+        "import pyspark\nconf = pyspark.SparkContext().getConf()\nprint(conf.get('spark.team'), conf.get('spark.region'))"
+    )
+    flags = [ON_SPARK, "--deploy-mode=cluster", "--num-executors=1", "--conf=spark.region=south"]
+    assert site.output("submit", *flags, "job.py") == "data south\n"
 
 
 def test_without_a_spark_it_says_where_it_has_looked(site):

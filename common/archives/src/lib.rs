@@ -1,8 +1,8 @@
-//! Unpacks what `--archives` names: tar, tar.gz, zip. An archive may be hostile.
+//! Unpacks what `--archives` names, and packs it again for executors: tar, tar.gz, zip. An archive may be hostile.
 
 use flate2::bufread::MultiGzDecoder;
 use std::fs::{self, File, Permissions};
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Component, Path, PathBuf};
 
@@ -24,6 +24,21 @@ pub fn unpack(archive: &Path, directory: &Path, bytes_max: u64) -> io::Result<()
         head if head.get(257..262) == Some(b"ustar") => from_tar(file, &mut target),
         _ => Err(io::Error::other("it is no .tar, .tar.gz or .zip")),
     }
+}
+
+/// Writes a tar of what the directory holds, `without` these of its entries. Links stay links.
+pub fn pack(directory: &Path, without: &[&str], out: impl Write) -> io::Result<()> {
+    let mut archive = tar::Builder::new(out);
+    archive.follow_symlinks(false);
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        match (entry.file_name(), entry.file_type()?.is_dir()) {
+            (name, _) if without.iter().any(|left| name == *left) => {}
+            (name, true) => archive.append_dir_all(name, entry.path())?,
+            (name, false) => archive.append_path_with_name(entry.path(), name)?,
+        }
+    }
+    archive.finish()
 }
 
 fn from_tar(bytes: impl Read, target: &mut Target<'_>) -> io::Result<()> {

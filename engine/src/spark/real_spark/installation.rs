@@ -13,7 +13,7 @@ use std::{env, fs};
 pub enum NoSpark {
     #[error(
         "firesteel.engine=spark needs a Spark where the driver runs (searched: {0:?})\n\
-         hint: set SPARK_HOME or firesteel.spark.home, start the workers with --spark-home, or pip install pyspark"
+         hint: set SPARK_HOME or firesteel.spark.home, or pip install pyspark; in cluster mode, start the workers with --spark-home"
     )]
     ForDriver(Vec<PathBuf>),
     #[error(
@@ -90,6 +90,26 @@ impl Installation {
 
     pub fn version(&self) -> &str {
         self.release.split_once('-').map_or(&self.release, |(_, version)| version)
+    }
+
+    /// Its `spark-defaults.conf`, which Spark does not read beside a `--properties-file`. How many executors there are is left out,
+    /// because the masters have been told that already.
+    pub fn defaults(&self) -> Result<BTreeMap<String, String>, String> {
+        let directory = env::var_os("SPARK_CONF_DIR").map_or_else(|| self.home.join("conf"), PathBuf::from);
+        let path = directory.join("spark-defaults.conf");
+        let text = match fs::read(&path) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
+            read => read.map_err(|error| format!("cannot read {}: {error}", path.display()))?,
+        };
+
+        let counts_executors = |key: &str| {
+            key.starts_with("spark.dynamicAllocation.")
+                || ["spark.cores.max", "spark.executor.instances"].contains(&key)
+        };
+        // To Spark, a line without a value is an empty setting.
+        let text = String::from_utf8_lossy(&text);
+        let settings = firesteel_common::properties(&text).flatten().map(|(_, key, value)| (key, value));
+        Ok(settings.filter(|(key, _)| !counts_executors(key)).collect())
     }
 
     /// For Java's launcher, which expands the star.

@@ -10,10 +10,13 @@ use super::{interpreter, python, worker_files};
 use crate::driver::Attached;
 use firesteel_common::settings::{PYTHON, TIME_ZONE};
 use firesteel_common::{MasterUrl, PySpark, PythonLaunch, Secret, property_line};
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use installation::Installation;
 use plug_in::PlugIn;
 use std::collections::BTreeMap;
 use std::error::Error;
+use std::io::Write;
 use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -42,12 +45,6 @@ async fn run_spark(launch: &mut PythonLaunch, attached: &Attached) -> Result<u8,
     fs::create_dir_all(&own)?;
     worker_files::provide(launch).await?;
     let script = launch.program.pyspark.clone().unwrap_or_default();
-    if !script.archives.is_empty() {
-        return Err(
-            "firesteel.engine=spark cannot pass --archives on\nhint: install what they hold on the workers"
-                .into(),
-        );
-    }
 
     let spark = Installation::for_driver(launch)?;
     attached.board.notice(format!(
@@ -56,6 +53,9 @@ async fn run_spark(launch: &mut PythonLaunch, attached: &Attached) -> Result<u8,
         spark.home.display()
     ));
     let mut conf = settings(launch, &script, &own)?;
+    for (key, value) in spark.defaults()? {
+        conf.entry(key).or_insert(value);
+    }
     let plug_in = match attached.local() {
         Some(_) => None,
         None => Some(PlugIn::prepare(launch, &spark, &mut conf).await?),
@@ -105,25 +105,50 @@ fn settings(launch: &PythonLaunch, script: &PySpark, own: &Path) -> std::io::Res
         false => "spark.files",
     };
     for key in ["spark.jars", "spark.submit.pyFiles", "spark.files"] {
-        let names = launch.program.files.iter().map(|file| &file.name).filter(|name| setting_of(name) == key);
+        let names = launch.program.files.iter().map(|file| &file.name);
+        let names = names.filter(|name| setting_of(name) == key && !script.archives.contains_key(*name));
         let urls = names.filter_map(|name| url::Url::from_file_path(application.scratch_dir.join(name)).ok());
         conf.insert(key.into(), Vec::from_iter(urls.map(String::from)).join(","));
     }
+    conf.insert("spark.archives".into(), packed_archives(script, &application.scratch_dir, own)?);
     conf.retain(|key, value| !value.is_empty() || application.conf.get(key).is_some_and(String::is_empty));
 
     let driver_python = interpreter::interpreter(launch, own)?.to_string_lossy().into_owned();
-    // An executor puts its worker's Python first on the path.
-    let is_named =
-        application.conf.contains_key(PYTHON.about.name) || application.master.starts_with("local");
-    conf.entry("spark.pyspark.python".into()).or_insert(if is_named {
-        driver_python.clone()
-    } else {
-        "python3".into()
-    });
+    let executors_python = match application.conf.get(PYTHON.about.name) {
+        _ if application.master.starts_with("local") => driver_python.clone(),
+        // Spark unpacks archives where an executor starts.
+        Some(named) if script.archives.values().any(|directory| is_inside(named, directory)) => named.clone(),
+        Some(_) => driver_python.clone(),
+        // An executor puts its worker's Python first on the path.
+        None => "python3".into(),
+    };
+    conf.entry("spark.pyspark.python".into()).or_insert(executors_python);
     conf.insert("spark.pyspark.driver.python".into(), driver_python);
     conf.insert("spark.master".into(), application.master.clone());
     conf.insert("spark.submit.deployMode".into(), "client".into());
     Ok(conf)
+}
+
+fn is_inside(relative_path: &str, directory: &str) -> bool {
+    Path::new(relative_path.trim_start_matches("./")).starts_with(directory)
+}
+
+/// The value of `spark.archives`. A driver has them unpacked only, and Spark takes no directory to its executors.
+fn packed_archives(script: &PySpark, scratch: &Path, own: &Path) -> std::io::Result<String> {
+    let mut urls = Vec::new();
+    for (number, directory) in script.archives.values().enumerate() {
+        // Spark unpacks a plain tar with code of Hadoop's that breaks relative links.
+        let path = own.join(format!("archive-{number}.tgz"));
+        let mut file = GzEncoder::new(fs::File::create(&path)?, Compression::fast());
+        firesteel_archives::pack(&scratch.join(directory), &[], &mut file)?;
+        file.finish()?;
+
+        let mut url = url::Url::from_file_path(&path)
+            .map_err(|()| std::io::Error::other(format!("{} is no absolute path", path.display())))?;
+        url.set_fragment(Some(directory));
+        urls.push(String::from(url));
+    }
+    Ok(urls.join(","))
 }
 
 /// They have secrets, which a command line would show to everybody.
@@ -137,7 +162,7 @@ fn write_properties(conf: &Settings, own: &Path) -> std::io::Result<PathBuf> {
 fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
     use std::os::unix::fs::OpenOptionsExt;
     let mut file = fs::File::options().write(true).create_new(true).mode(0o600).open(path)?;
-    std::io::Write::write_all(&mut file, text.as_bytes())
+    file.write_all(text.as_bytes())
 }
 
 fn command(

@@ -10,7 +10,7 @@ use firesteel_proto::v1::parcels_client::ParcelsClient;
 use std::collections::HashMap;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -115,23 +115,9 @@ fn send(parcel: &Parcel, to: mpsc::Sender<v1::ParcelPiece>) -> io::Result<()> {
     let pieces = Pieces { parcel, is_directory: parcel.path.is_dir(), to };
     let mut out = BufWriter::with_capacity(PIECE_BYTES, &pieces);
     match pieces.is_directory {
-        true => pack(&parcel.path, parcel.without, &mut out)?,
+        true => firesteel_archives::pack(&parcel.path, parcel.without, &mut out)?,
         false => drop(io::copy(&mut File::open(&parcel.path)?, &mut out)?),
     }
     out.flush()?;
     pieces.piece(&[], true)
-}
-
-fn pack(directory: &Path, without: &[&str], out: impl Write) -> io::Result<()> {
-    let mut archive = tar::Builder::new(out);
-    archive.follow_symlinks(false);
-    for entry in std::fs::read_dir(directory)? {
-        let entry = entry?;
-        match (entry.file_name(), entry.file_type()?.is_dir()) {
-            (name, _) if without.iter().any(|left| name == *left) => {}
-            (name, true) => archive.append_dir_all(name, entry.path())?,
-            (name, false) => archive.append_path_with_name(entry.path(), name)?,
-        }
-    }
-    archive.finish()
 }
