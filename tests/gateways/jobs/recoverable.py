@@ -1,16 +1,21 @@
-"""recoverable.py INPUT CHECKPOINT [queue]: prints the words' totals and their counts in a window, every third batch."""
+"""recoverable.py INPUT CHECKPOINT [queue | store]: prints the words' totals and their counts in a window, every third batch."""
 
 import json
 import sys
 
 from pyspark import SparkContext
+from pyspark.sql import SparkSession
 from pyspark.streaming import StreamingContext
 
 
 def create():
     print("created", flush=True)
     ssc = StreamingContext(SparkContext(appName="totals"), 0.5)
-    lines = ssc.queueStream([["a"]]) if sys.argv[3:] else ssc.textFileStream(sys.argv[1])
+    if "store" in sys.argv[3:]:
+        ssc.sparkContext._jsc.hadoopConfiguration().set("fs.s3a.endpoint", "http://127.0.0.1:1")
+        ssc.sparkContext._jsc.hadoopConfiguration().set("fs.s3a.secret.key", "hunter2")
+        SparkSession(ssc.sparkContext).conf.set("spark.sql.catalog.lake.token", "hunter2")
+    lines = ssc.queueStream([["a"]]) if "queue" in sys.argv[3:] else ssc.textFileStream(sys.argv[1])
     totals = (
         lines.window(1.5, 1.5).map(lambda word: (word, 1)).updateStateByKey(lambda new, old: sum(new) + (old or 0), 2)
     )
@@ -22,5 +27,6 @@ def create():
 
 
 ssc = StreamingContext.getOrCreate(sys.argv[2], create)
+print("endpoint", ssc.sparkContext._jsc.hadoopConfiguration().get("fs.s3a.endpoint"), flush=True)
 ssc.start()
 ssc.awaitTermination()

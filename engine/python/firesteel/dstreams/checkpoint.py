@@ -23,11 +23,10 @@ PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 
 
 class CannotRecover(RuntimeError):
-    def __init__(self, directory: str, why: str) -> None:
-        super().__init__(
-            f"the stream cannot go on from the checkpoint in {directory}: {why}\n"
-            "hint: with an empty directory it starts without its state"
-        )
+    def __init__(
+        self, directory: str, why: str, hint: str = "with an empty directory it starts without its state"
+    ) -> None:
+        super().__init__(f"the stream cannot go on from the checkpoint in {directory}: {why}\nhint: {hint}")
 
 
 class Saved(NamedTuple):
@@ -122,6 +121,9 @@ class Checkpoint:
         content: dict[str, Any] = pickle.loads(head["content"])
         if content["refusal"]:
             raise CannotRecover(directory, content["refusal"])
+        if missing := sorted(content["needed_settings"] - self._context._session.conf.getAll.keys()):
+            why = f"it needs settings that may be secrets, and were not saved: {', '.join(missing)}"
+            raise CannotRecover(directory, why, "give them with --conf, or set them before getOrCreate")
         self._rdds_name = head["rdds"]
         self._saved_names = set(self._names(Path(self._directory, self._rdds_name)))
         if lost := {saved.name for saved in content["saved"].values()} - self._saved_names:

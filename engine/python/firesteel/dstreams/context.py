@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 from datetime import datetime
 from typing import Any, ClassVar, NoReturn
 
+from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.streaming.dstream import DStream
 from pyspark.streaming.util import rddToFileName
 
@@ -18,7 +19,10 @@ from firesteel.dstreams.scheduler import Scheduler
 from firesteel.jvm.hadoop import Path
 from firesteel.jvm.objects import no_jvm
 from firesteel.patching import wrap
+from firesteel.rdd import to_frame
 from firesteel.rdd.api import RDD
+
+VIEW_METHODS = ("createTempView", "createOrReplaceTempView", "createGlobalTempView", "createOrReplaceGlobalTempView")
 
 
 class StreamingClasses:
@@ -86,9 +90,10 @@ class StreamingContext:
         checkpoint = Checkpoint(context, checkpointPath)
         if content := checkpoint.recover():
             return cls(context, None, Scheduler.recovered(context, checkpoint, content))
+        settings_before = set(context._session.conf.getAll)
         created = setupFunc()
         created.checkpoint(checkpointPath)
-        created._scheduler.expects_restart = True
+        created._scheduler.settings_at_restart = settings_before
         return created
 
     @classmethod
@@ -184,8 +189,17 @@ def _as_rdd(context: SparkContext, elements: Any) -> RDD:
 
 def install() -> None:
     wrap(DStream, "updateStateByKey", _update_state)
+    for name in VIEW_METHODS:
+        wrap(DataFrame, name, _create_view)
     DStream.slice = _slice
     DStream.saveAsTextFiles = _save_as_text_files
+
+
+def _create_view(plain: Any, self: Any, name: str) -> None:
+    """A view outlives its batch, and needs the batch's rows until it is replaced."""
+    plain(self, name)
+    if (frames := to_frame.HOLDER.get(None)) is not None:
+        vars(self.sparkSession).setdefault("_under_views", {})[name.lower()] = [self, frames]
 
 
 def _update_state(plain: Any, self: Any, updateFunc: Any, numPartitions: Any = None, initialRDD: Any = None) -> Any:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from firesteel.dstreams.checkpoint import Checkpoint, Saved
 from firesteel.dstreams.nodes import Node, Output, upstream
 from firesteel.dstreams.sources import Source, now_ms
-from firesteel.rdd import pieces
+from firesteel.rdd import pieces, to_frame
 from firesteel.rdd.api import RDD
 
 if TYPE_CHECKING:
@@ -20,6 +20,14 @@ if TYPE_CHECKING:
 
 # A restart does not run the function that has made the context, so the checkpoint has these.
 KEPT_SETTINGS = re.compile(r"spark\.(default\.parallelism|sql\.(?!catalog\.|.*(?i:secret|password|token|key$)).*)")
+# It also has those of Hadoop's that say where data is, and are never secrets.
+KEPT_OF_HADOOP = re.compile(
+    r"spark\.hadoop\.(fs\.defaultFS|fs\..*\.(endpoint|region|path\.style\.access|ssl\.enabled)"
+    r"|dfs\.(nameservices|ha\.namenodes\..*|namenode\.rpc-address.*|client\.failover\..*)"
+    r"|hive\.metastore\.uris|textinputformat\.record\.delimiter)"
+)
+# What is left of these may be secrets, but may also decide where rows go. So a restart is refused without them.
+NEEDED_SETTINGS = ("spark.sql.", "spark.executorEnv.")
 
 
 class Scheduler:
@@ -33,13 +41,16 @@ class Scheduler:
         self.last_time = 0
         # Whether the batch that runs may have run before a restart.
         self.may_repeat = False
-        self.expects_restart = False
+        # The names of the settings before `getOrCreate` ran that function. `None` for a script that never recovers.
+        self.settings_at_restart: set[str] | None = None
         self.failure: BaseException | None = None
         self.ended = threading.Event()
         self.thread: threading.Thread | None = None
         self._nodes: list[Node] = []
         # By a node's place among those, and the time.
         self._saved: dict[tuple[int, int], Saved] = {}
+        # The DataFrames that each batch has made of RDDs.
+        self._frames: dict[int, list[Any]] = {}
         # What every manifest repeats.
         self._definition: dict[str, Any] = {}
         self._stopping = threading.Event()
@@ -58,7 +69,7 @@ class Scheduler:
         for source, progress in zip(self._sources(), content["progress"], strict=True):
             source.resume(progress)
         for key, value in content["settings"].items():
-            if context._session.conf.isModifiable(key):
+            if KEPT_OF_HADOOP.fullmatch(key) or context._session.conf.isModifiable(key):
                 context._session.conf.set(key, value)
         return self
 
@@ -87,15 +98,24 @@ class Scheduler:
         if self.checkpoint is None:
             return
 
-        settings = {key: value for key, value in self.context.getConf().getAll() if KEPT_SETTINGS.fullmatch(key)}
-        self._definition = {"interval": self.interval, "zero_time": self.zero_time, "settings": settings}
+        self._definition = {"interval": self.interval, "zero_time": self.zero_time, **self._settings_to_save()}
         try:
             self._definition.update(graph=pieces.dumps(self.outputs), refusal=None)
         except Exception as error:  # noqa: BLE001
             # The stream gives right rows all the same. It is the restart that has to be refused.
             self._definition.update(graph=b"", refusal=f"its functions could not be saved: {error}")
-            if self.expects_restart:
+            if self.settings_at_restart is not None:
                 print(f"warning: this stream cannot go on after a restart: {error}", file=sys.stderr)
+
+    def _settings_to_save(self) -> dict[str, Any]:
+        settings = self.context._session.conf.getAll
+        kept = {key: settings[key] for key in settings if KEPT_SETTINGS.fullmatch(key) or KEPT_OF_HADOOP.fullmatch(key)}
+        added = set() if self.settings_at_restart is None else settings.keys() - self.settings_at_restart
+        unsaved = sorted(key for key in added - kept.keys() if key.startswith((*NEEDED_SETTINGS, "spark.hadoop.")))
+        if unsaved:
+            names = ", ".join(unsaved)
+            print(f"warning: a checkpoint does not keep {names}; give them to a restart with --conf", file=sys.stderr)
+        return {"settings": kept, "needed_settings": {key for key in unsaved if key.startswith(NEEDED_SETTINGS)}}
 
     def stop(self, is_graceful: bool) -> None:
         """A graceful stop waits for the batches of all that has been received."""
@@ -127,6 +147,7 @@ class Scheduler:
         return not self._stopping.is_set() or time <= self._stop_time
 
     def _run_batch(self, time: int) -> None:
+        to_frame.HOLDER.set(self._frames.setdefault(time, []))
         for source in self._sources():
             source.take(time, self)
         # State follows every batch, also when only a window asks for it.
@@ -136,6 +157,8 @@ class Scheduler:
         self.last_time, self.may_repeat = time, False
         for node in self._nodes:
             node.forget(time)
+        oldest = time - max(node.remembered for node in self._nodes)
+        self._frames = {at: frames for at, frames in self._frames.items() if at > oldest}
         if self.checkpoint is not None:
             self._saved = {key: saved for key, saved in self._saved.items() if key[1] in self._nodes[key[0]].rdds}
             progress = [source.progress() for source in self._sources()]

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from firesteel.dstreams.nodes import Node
 from firesteel.jvm.hadoop import Path
 from firesteel.rdd.api import RDD
+from firesteel.rdd.paths import Several
 
 if TYPE_CHECKING:
     from firesteel.context import SparkContext
@@ -96,7 +97,7 @@ class Files(Source):
 
     def compute(self, time: int, scheduler: Scheduler) -> Any:
         paths = self._batches.get(time)
-        return self._read(scheduler.context, ",".join(paths)) if paths else scheduler.context.emptyRDD()
+        return self._read(scheduler.context, Several.of(paths)) if paths else scheduler.context.emptyRDD()
 
     def forget(self, now: int) -> None:
         super().forget(now)

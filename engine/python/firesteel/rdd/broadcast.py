@@ -6,6 +6,7 @@ import hashlib
 import pickle
 import tempfile
 import weakref
+from collections import Counter
 from pathlib import Path
 from types import GenericAlias
 from typing import Any
@@ -16,6 +17,8 @@ from firesteel.rdd.sent_files import SparkFiles
 
 INLINE_BYTES_MAX = 256 << 10
 
+# In the script: how many variables have each large value.
+_senders: Counter[str] = Counter()
 # In an executor's process: values by their hash, for the next task too, and the variables that functions hold now.
 _values: dict[str, Any] = {}
 _held: weakref.WeakSet[Broadcast] = weakref.WeakSet()
@@ -27,6 +30,7 @@ class Broadcast:
     def __init__(self, name: str, content: bytes | None) -> None:
         self._name, self._content, self._is_destroyed = name, content, False
         self._directory: tempfile.TemporaryDirectory[str] | None = None
+        self._session: Any = None
 
     @classmethod
     def _send(cls, session: Any, value: Any) -> Broadcast:
@@ -36,9 +40,14 @@ class Broadcast:
             return cls(name, content)
         variable = cls(name, None)
         variable._directory = tempfile.TemporaryDirectory()
-        variable._file().write_bytes(content)
-        session.addArtifact(str(variable._file()), file=True)
+        variable._session = session
+        variable._upload(content)
+        _senders[name] += 1
         return variable
+
+    def _upload(self, content: bytes) -> None:
+        self._file().write_bytes(content)
+        self._session.addArtifact(str(self._file()), file=True)
 
     def _file(self) -> Path:
         return Path(SparkFiles.getRootDirectory() if self._directory is None else self._directory.name, self._name)
@@ -67,9 +76,13 @@ class Broadcast:
         """A process of an executor lets go of a value by itself, when its functions need others."""
 
     def destroy(self, blocking: bool = False) -> None:
-        self._is_destroyed, self._content = True, None
-        if self._directory is not None:
+        if self._directory is not None and not self._is_destroyed:
+            _senders[self._name] -= 1
+            # A session cannot drop a file. An empty one in its place makes room for the next value.
+            if not _senders[self._name] and not self._session.is_stopped:
+                self._upload(b"")
             self._directory.cleanup()
+        self._is_destroyed, self._content = True, None
 
     def _check(self) -> None:
         if self._is_destroyed:

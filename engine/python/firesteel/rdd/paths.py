@@ -20,8 +20,22 @@ class File(NamedTuple):
     size: int
 
 
+class Several(str):
+    """Paths that are apart already, so their names may have commas."""
+
+    paths: list[str]
+
+    @classmethod
+    def of(cls, paths: list[str]) -> Several:
+        joined = cls(",".join(paths))
+        joined.paths = paths
+        return joined
+
+
 def split(paths: str) -> list[str]:
     """Commas separate paths, except within braces."""
+    if isinstance(paths, Several):
+        return paths.paths
     return re.split(r",(?![^{]*\})", os.fspath(paths))
 
 

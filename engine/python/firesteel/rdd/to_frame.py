@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterator, Sized
+from contextvars import ContextVar
 from functools import partial
 from typing import Any
 
@@ -16,6 +17,8 @@ from firesteel.rdd.api import RDD
 from firesteel.worker.values import lenient
 
 BATCH_BYTES = 1 << 20
+# What holds new DataFrames of RDDs, where that is not the session: a batch of a DStream.
+HOLDER: ContextVar[list[Any]] = ContextVar("holder of DataFrames")
 
 
 def to_frame(rdd: RDD, schema: Any = None, samplingRatio: float | None = None, verifySchema: bool | None = None) -> Any:
@@ -48,7 +51,8 @@ def of_batches(rdd: RDD, schema: Any) -> Any:
         stage = jobs.Stage(session, node)
     frame = stage.frame(task.as_they_are, schema)
     # A view of the DataFrame needs the kept rows, and the script may hold nothing else that does, or call `unpersist`.
-    rdd.ctx._under_frames += [node, frame]
+    frame._plan.rdd_node = node
+    HOLDER.get(rdd.ctx._under_frames).append(frame)
     return frame
 
 
