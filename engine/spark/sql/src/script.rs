@@ -86,7 +86,7 @@ fn split(text: &str) -> Result<Vec<&str>, Condition> {
     Ok(parts)
 }
 
-/// Puts the values of settings where `${name}` or `${hivevar:name}` stands. A name without a value stays, and so do those of secrets.
+/// Puts the values of settings where `${name}` or `${hivevar:name}` stands. The names of secrets stay.
 pub fn substituted(text: &str, settings: &BTreeMap<String, String>) -> String {
     if settings.get("spark.sql.variable.substitute").is_some_and(|value| value.eq_ignore_ascii_case("false"))
     {
@@ -98,15 +98,18 @@ pub fn substituted(text: &str, settings: &BTreeMap<String, String>) -> String {
             .find_map(|space| name.strip_prefix(space))
             .unwrap_or(name);
         let is_secret = bare.starts_with("firesteel.store.") || bare.starts_with("spark.hadoop.");
-        [name, bare, &format!("hivevar:{bare}"), &format!("spark.hivevar.{bare}")]
+        let is_variable =
+            !bare.is_empty() && !bare.contains(|letter: char| letter == ':' || letter.is_whitespace());
+        let found = [name, bare, &format!("hivevar:{bare}"), &format!("spark.hivevar.{bare}")]
             .into_iter()
-            .find_map(|name| settings.get(name))
-            .filter(|_| !is_secret)
+            .find_map(|name| settings.get(name));
+        // As in Spark, a variable that is not set is empty.
+        found.map(String::as_str).or(is_variable.then_some("")).filter(|_| !is_secret)
     };
     let mut parts = text.split("${");
     let mut whole = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        let found = part.split_once('}').and_then(|(name, rest)| Some([value(name)?.as_str(), rest]));
+        let found = part.split_once('}').and_then(|(name, rest)| Some([value(name)?, rest]));
         whole.extend(found.unwrap_or(["${", part]));
     }
     whole
