@@ -28,6 +28,7 @@ def install() -> None:
         wrap(owner, "options", _options)
     for name in ("save", "saveAsTable", "insertInto"):
         wrap(DataFrameWriter, name, _write)
+    wrap(DataFrameReader, "jdbc", _jdbc)
     wrap(DataStreamWriter, "_start_internal", _start)
     if IS_SPARK_3:
         wrap(DataFrameWriter, "parquet", _parquet)
@@ -52,6 +53,24 @@ def as_texts(options: dict[str, Any]) -> dict[str, str]:
     """`None` stands for the default. Only as `emptyValue` it means something else: no quotes."""
     kept = {key: value for key, value in options.items() if value is not None or key.lower() == "emptyvalue"}
     return {key: to_str(value) or "" for key, value in kept.items()}
+
+
+def _jdbc(
+    plain: Any,
+    self: Any,
+    url: str,
+    table: str,
+    column: str | None = None,
+    lowerBound: Any = None,
+    upperBound: Any = None,
+    numPartitions: int | None = None,
+    predicates: Any = None,
+    properties: dict[str, str] | None = None,
+) -> Any:
+    """An empty list of predicates reads no row. The protocol cannot tell it from no list, which reads all."""
+    if predicates is not None:
+        predicates = list(predicates) or ["1=0"]
+    return plain(self, url, table, column, lowerBound, upperBound, numPartitions, predicates, properties)
 
 
 def _parquet(
