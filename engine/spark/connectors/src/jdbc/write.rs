@@ -29,8 +29,8 @@ pub fn mode(mode: SaveMode) -> Mode {
 /// `df.write.format("jdbc").save()`. As in Spark, DataFrames that are cached from the table keep their rows.
 pub fn save_jdbc(cx: &StatementContext<'_>, write: &WriteRequest) -> Result<(), Condition> {
     let input = cx.resolve(&write.input)?;
-    let fields = input.fields().into_iter().map(Field::with_lengths_in_type).collect();
-    write_rows(cx, &input, fields, &write.options, mode(write.mode.save_mode()), &write.partition_by)
+    // The lengths of a source's `VARCHAR` stay in the metadata: a union may have added longer strings.
+    write_rows(cx, &input, input.fields(), &write.options, mode(write.mode.save_mode()), &write.partition_by)
         .map(drop)
 }
 
