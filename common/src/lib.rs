@@ -14,6 +14,7 @@ pub mod hadoop;
 mod hex;
 mod hint;
 mod ids;
+pub mod java_options;
 pub mod key_table;
 mod launch;
 pub mod local;

@@ -195,6 +195,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     }
     let mut ignored_flags = submission.foreign.check(submission.is_jar())?;
     submission.conf.extend(submission.foreign.kerberos_settings());
+    submission.conf.extend(submission.foreign.jvm_settings());
 
     let mut deployment = Deployment::of(&common, &mut submission)?;
     if let Some(deployment) = &mut deployment {
@@ -374,9 +375,6 @@ fn preliminary_settings(common: &Common, submission: &Submission) -> Result<Sett
     if submission.is_attended() || submission.shell {
         submission.deploy_mode.get_or_insert(cli::DeployModeArg::Client);
     }
-    if submission.is_jar() {
-        submission.conf.extend(submission.foreign.jvm_settings());
-    }
 
     let pyspark = Some(PySpark::default());
     let script = Program { name: "script".to_owned(), arguments: Vec::new(), files: Vec::new(), pyspark };
@@ -396,11 +394,10 @@ fn follow_file_settings(common: &Common, submission: &mut Submission) -> Result<
     let Sources { file, defaults, .. } = written_sources(common, submission)?;
     let properties = [defaults, file].concat();
 
-    if submission.is_jar() || submission.foreign.is_for_spark {
-        submission.conf.extend(submission.foreign.jvm_settings());
-        if let Some(jars) = properties.iter().rfind(|property| property.key == "spark.jars") {
-            submission.foreign.default_jars(&jars.value, &submission.conf);
-        }
+    if (submission.is_jar() || submission.foreign.is_for_spark)
+        && let Some(jars) = properties.iter().rfind(|property| property.key == "spark.jars")
+    {
+        submission.foreign.default_jars(&jars.value, &submission.conf);
     }
 
     for entry in pyspark::take_files_from_settings(submission, &properties) {

@@ -27,6 +27,14 @@ def test_an_embedded_database_has_sparks_rows_and_types(site, name):
 
 
 @pytest.mark.long
+def test_the_jvms_zone_and_properties_count_as_in_spark(site):
+    flags = ["--driver-java-options", "-Duser.timezone=America/New_York -Dteam='big data'"]
+    job = ["--driver-class-path", JARS["h2"], JOBS / "zones.py", url(site, "h2")]
+    assert site.output("spark-submit", "--master=local[2]", *flags, *job) == expected("zones.txt")
+    assert site.output("spark-sql", "--master=local", *flags, "-e", "SELECT current_timezone()") == "America/New_York\n"
+
+
+@pytest.mark.long
 def test_executors_read_postgresql_through_its_jar(site):
     site.start_cluster()
     site.env |= {name: os.environ[name] for name in ("DATABASE_USER", "DATABASE_PASSWORD_FILE")}

@@ -21,7 +21,8 @@ mod streams;
 mod worker_files;
 
 use datafusion::execution::SessionStateBuilder;
-use firesteel_common::settings::{CONNECTION, TIME_ZONE, WORKING_DIRECTORY, WRITE_ID};
+use firesteel_common::java_options::Jvm;
+use firesteel_common::settings::{CONNECTION, WORKING_DIRECTORY, WRITE_ID};
 use firesteel_common::{ExecutorLaunch, ProgramLaunch};
 use firesteel_runtime::parcels::Shelf;
 use firesteel_runtime::session::TaskSetup;
@@ -78,8 +79,8 @@ pub fn settings_for_formats(conf: &BTreeMap<String, String>) -> BTreeMap<String,
     settings.retain(|key, _| {
         key.starts_with("spark.sql.") || key.starts_with(CONNECTION) || of_databases.contains(&key.as_str())
     });
-    let zone = conf.get(TIME_ZONE.about.name).filter(|zone| functions::is_time_zone(zone));
-    let zone = zone.map_or("UTC", String::as_str).to_owned();
+    let zone = Jvm::Driver.time_zone(conf).filter(|zone| functions::is_time_zone(zone));
+    let zone = zone.unwrap_or_else(|| "UTC".to_owned());
     settings.entry("spark.sql.session.timeZone".to_owned()).or_insert(zone);
     settings
 }

@@ -254,8 +254,6 @@ impl ForeignFlags {
         let ignored = [
             ("--exclude-packages", self.exclude_packages.is_some()),
             ("--repositories", self.repositories.is_some()),
-            ("--driver-java-options", self.driver_java_options.is_some() && !is_jar),
-            ("--driver-class-path", self.driver_class_path.is_some() && !is_jar),
             ("--driver-library-path", self.driver_library_path.is_some()),
         ];
         let given = ignored.iter().filter(|(_, is_given)| *is_given);
@@ -286,7 +284,7 @@ impl ForeignFlags {
         [("principal", &self.principal), ("keytab", &self.keytab)].into_iter().filter_map(setting).collect()
     }
 
-    /// The flags for the JVM of a jar, as arguments of `--conf`.
+    /// The flags for the JVM of a jar or of a JDBC driver, as arguments of `--conf`.
     pub fn jvm_settings(&self) -> Vec<String> {
         let flags =
             [("extraJavaOptions", &self.driver_java_options), ("extraClassPath", &self.driver_class_path)];

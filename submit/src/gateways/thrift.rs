@@ -65,7 +65,7 @@ pub struct ThriftFlags {
     /// Spark's server knows only this one
     #[arg(long, hide = true, value_parser = ["client"])]
     deploy_mode: Option<String>,
-    /// There is no JVM to tune
+    /// Its `-D` options count, for the time zone and for JDBC drivers
     #[arg(long, hide = true, allow_hyphen_values = true)]
     driver_java_options: Option<String>,
 }
@@ -93,6 +93,7 @@ impl ThriftFlags {
             ("jars", (!self.jars.is_empty()).then(|| Vec::from_iter(jars).join(","))),
             ("jars.packages", self.packages.clone()),
             ("driver.extraClassPath", self.driver_class_path.clone()),
+            ("driver.extraJavaOptions", self.driver_java_options.clone()),
         ];
         let of_spark =
             of_spark.into_iter().filter_map(|(name, value)| Some(format!("spark.{name}={}", value?)));

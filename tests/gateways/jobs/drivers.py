@@ -80,3 +80,12 @@ write(numbers.where("id < 2"), "overwrite", "numbers", truncate="true")
 show("truncated", read(dbtable="numbers"))
 write(spark.range(0).toDF("other"), "overwrite", "numbers")
 show("replaced", read(dbtable="numbers"))
+
+if name == "postgresql":
+    moods = "DROP TYPE IF EXISTS mood CASCADE; CREATE TYPE mood AS ENUM ('ok', 'sad')"
+    read(query="SELECT 1 AS x", sessionInitStatement=moods).collect()
+    show("enum", read(query="SELECT unnest(enum_range(NULL::mood)) AS mood").where("mood = 'ok'"))
+    ends = (
+        "SELECT t::date AS day, t::timestamp AS plain, t::timestamptz AS zoned FROM unnest('{infinity}'::text[]) AS t"
+    )
+    show("infinity", read(query=ends))

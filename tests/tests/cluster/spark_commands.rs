@@ -176,7 +176,7 @@ fn airflow_can_submit_poll_and_kill_in_cluster_mode() {
     };
     let start = |text: &str, more: &[&str]| {
         let script = cluster.script("job.py", text);
-        let flags = ["--name", "arrow-spark", "--driver-java-options", "-Dx=1", "--deploy-mode", "cluster"];
+        let flags = ["--name", "arrow-spark", "--driver-library-path", "/x", "--deploy-mode", "cluster"];
         spark_submit(&[&flags[..], more, &[script.to_str().unwrap()]].concat())
     };
     // With one master Airflow polls over HTTP, with several by the command.
@@ -192,7 +192,7 @@ fn airflow_can_submit_poll_and_kill_in_cluster_mode() {
     };
 
     let failing = start("import pyspark\nraise ValueError('no input')", &[]);
-    assert!(failing.code == 0 && failing.stderr.contains("--driver-java-options"), "{failing:?}");
+    assert!(failing.code == 0 && failing.stderr.contains("--driver-library-path"), "{failing:?}");
     until(&driver_id(&failing), "FAILED");
     let failed = status(&cluster, &driver_id(&failing).replace("driver", "app"));
     assert_eq!(failed["message"], "the program exited with code 1: ValueError: no input (job.py, line 2)");

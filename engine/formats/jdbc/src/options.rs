@@ -6,7 +6,7 @@ use crate::session::SessionOptions;
 use crate::write::WriteOptions;
 use crate::{Dialect, Endpoint, TableName};
 use firesteel_common::key_table::{KeyClass, KeyTable};
-use firesteel_common::settings::{CONNECTION, TIME_ZONE, WORKING_DIRECTORY};
+use firesteel_common::settings::{CONNECTION, WORKING_DIRECTORY};
 use firesteel_sources::SourceError;
 use firesteel_types::options::{USE_DRIVER, needs_jdbc_driver};
 use std::collections::BTreeMap;
@@ -157,10 +157,8 @@ impl JdbcOptions {
             _ => path.to_owned(),
         };
         let mut endpoint = Endpoint::parse(&url, &mut properties, &absolute)?;
-        // JDBC drivers take the JVM's zone, whatever the session's is.
-        if let Some(zone) = settings.get(TIME_ZONE.about.name).or(settings.get("spark.sql.session.timeZone"))
-        {
-            endpoint.time_zone.clone_from(zone);
+        if let Some(zone) = crate::time::zone_of_drivers(settings) {
+            endpoint.time_zone = zone;
         }
         endpoint.session =
             SessionOptions::parse(&url, endpoint.dialect, &mut endpoint.time_zone, &mut properties)?;

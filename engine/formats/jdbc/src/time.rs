@@ -1,7 +1,9 @@
 //! Dates and times as text, and wall clock times in the application's zone. All numbers are days or microseconds since 1970.
 
 use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime, Timelike};
+use firesteel_common::java_options::Jvm;
 use firesteel_sources::columnar::Zone;
+use std::collections::BTreeMap;
 
 pub const SECOND: i64 = 1_000_000;
 pub const DAY: i64 = 86_400 * SECOND;
@@ -11,6 +13,18 @@ pub const LAST_DAY: i64 = 2_932_896;
 
 pub fn zone(name: &str) -> Zone {
     Zone::find(name).unwrap_or(Zone::Fixed(0))
+}
+
+/// JDBC drivers take the zone of the task's JVM, whatever the session's is.
+pub fn zone_of_drivers(settings: &BTreeMap<String, String>) -> Option<String> {
+    Jvm::of_tasks(settings)
+        .time_zone(settings)
+        .or_else(|| settings.get("spark.sql.session.timeZone").cloned())
+}
+
+/// Whether clocks jump over this time in spring.
+pub fn is_skipped(local: i64, zone: &Zone) -> bool {
+    to_local(to_instant(local, zone), zone) != local
 }
 
 /// Of a time that clocks show twice, the later instant, as with Java's calendars and PostgreSQL.

@@ -6,6 +6,7 @@ use arrow::array::*;
 use arrow::datatypes::{DataType as Arrow, FieldRef, Schema, SchemaRef};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
+use firesteel_common::java_options::Jvm;
 use firesteel_parquet::{FieldIds, Promotions};
 use firesteel_sources::columnar::{CalendarOptions, RebaseMode, Zone, canonical_nans, evolve, unreadable};
 use firesteel_sources::files::deletion_vector::RowMask;
@@ -101,10 +102,10 @@ impl Options {
     }
 }
 
-/// The zone that the application was submitted in. Where Spark's files depend on a zone, it is the JVM's and not the session's.
+/// Where Spark's files depend on a zone, it is that of the task's JVM and not the session's.
 pub fn local_zone(files: &Files<'_>) -> String {
-    let zone = files.settings.get("firesteel.submit.timeZone").filter(|zone| is_time_zone(zone));
-    zone.map_or("UTC", String::as_str).to_owned()
+    let zone = Jvm::of_tasks(files.settings).time_zone(files.settings).filter(|zone| is_time_zone(zone));
+    zone.unwrap_or_else(|| "UTC".to_owned())
 }
 
 /// What one scan reads of one file.

@@ -2,6 +2,7 @@
 
 use crate::interpreter::Host;
 use crate::work::Environment;
+use firesteel_common::java_options::{argument_file, split};
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 use tokio::process::Command;
@@ -51,36 +52,13 @@ impl Jvm<'_> {
 
         // They may hold a password, which a command line would show to everybody.
         let options = self.directory.join("java-options");
-        fs::write(&options, argument_file(self.options))?;
+        fs::write(&options, argument_file(split(self.options).iter().map(String::as_str)))?;
         command.arg(format!("@{}", options.display()));
 
         command.arg("-cp").arg(env::join_paths(self.class_path).map_err(io::Error::other)?);
         command.arg(main_class).arg(self.directory);
         Ok(command)
     }
-}
-
-/// Splits as Spark does, and quotes each option: Java would take a bare `#` for a comment.
-fn argument_file(options: &str) -> String {
-    let mut words = Vec::new();
-    let mut word = String::new();
-    let mut quote = None;
-
-    let mut letters = options.chars();
-    while let Some(letter) = letters.next() {
-        match letter {
-            '\\' if quote != Some('\'') => word.extend(letters.next()),
-            _ if quote == Some(letter) => quote = None,
-            '"' | '\'' if quote.is_none() => quote = Some(letter),
-            _ if quote.is_none() && letter.is_whitespace() => words.push(std::mem::take(&mut word)),
-            _ => word.push(letter),
-        }
-    }
-    words.push(word);
-
-    let escaped = |word: &String| word.replace('\\', r"\\").replace('"', r#"\""#).replace('\n', r"\n");
-    let lines = words.iter().filter(|word| !word.is_empty()).map(|word| format!("\"{}\"", escaped(word)));
-    Vec::from_iter(lines).join("\n")
 }
 
 pub(crate) fn worker_command(host: &Host, environment: &Environment, own: &Path) -> io::Result<Command> {

@@ -4,6 +4,7 @@ use super::installation::Installation;
 use super::plug_in::heap_mib;
 use super::{Settings, shared_secret, write_private};
 use firesteel_common::ExecutorLaunch;
+use firesteel_common::java_options::argument_file;
 use firesteel_common::settings::SPARK_EXECUTOR;
 use serde::{Deserialize, Serialize};
 use std::convert::Infallible;
@@ -70,7 +71,7 @@ fn command(launch: &ExecutorLaunch, orders: &Orders, port: u16) -> Result<Comman
     options.extend(orders.java_options.iter().map(filled));
     // They have secrets, which a command line would show to everybody.
     let options_file = scratch.join(".java-options");
-    write_private(&options_file, &Vec::from_iter(options.iter().map(|option| quoted(option))).join("\n"))?;
+    write_private(&options_file, &argument_file(options.iter().map(String::as_str)))?;
 
     let setting = |name: &str| orders.conf.get(&format!("spark.executor.{name}")).cloned();
     let own_conf = spark.home.join("conf").display().to_string();
@@ -97,12 +98,4 @@ fn command(launch: &ExecutorLaunch, orders: &Orders, port: u16) -> Result<Comman
         .env("SPARK_LOCAL_HOSTNAME", &launch.host);
     spark.set_variables(command.current_dir(scratch));
     Ok(command)
-}
-
-/// For a file of Java's arguments.
-fn quoted(option: &str) -> String {
-    format!(
-        "\"{}\"",
-        option.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n").replace('\r', "\\r")
-    )
 }

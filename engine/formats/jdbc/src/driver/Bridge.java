@@ -43,11 +43,15 @@ public final class Bridge {
     private static final int CLEAN_UP_SECONDS = 10;
     /** Before it, java.sql counts by the Julian calendar or by other offsets than Spark. The wall clock is the same. */
     private static final Instant MODERN = Instant.parse("1900-01-02T00:00:00Z");
+    /** PostgreSQL's driver gives times beyond this for its infinities, which Spark reads as the ends of its calendar. */
+    private static final long INFINITE_MILLIS = 9_000_000_000_000_000_000L;
+    private static final Instant FIRST = Instant.parse("0001-01-01T00:00:00Z");
+    private static final Instant LAST = Instant.parse("9999-12-31T23:59:59.999Z");
 
     private static final ExecutorService THREADS = Executors.newCachedThreadPool();
 
     /** As in rows.rs. */
-    private enum Accessor { Boolean, Int, Long, Float, Double, Decimal, String, Bytes, Date, Time, LocalTimestamp, Instant }
+    private enum Accessor { Boolean, Int, Long, Float, Double, Decimal, String, Bytes, Date, Time, LocalTimestamp, UtcTimestamp, Instant }
 
     private static final class NoDriver extends Exception {
         NoDriver(String className) {
@@ -317,18 +321,23 @@ public final class Bridge {
             case Bytes -> rows.getBytes(column);
             case Date -> rows.getDate(column);
             case Time -> rows.getTime(column);
-            case LocalTimestamp, Instant -> rows.getTimestamp(column);
+            case LocalTimestamp, UtcTimestamp, Instant -> rows.getTimestamp(column);
         };
         if (value instanceof BigDecimal number) {
             return number.toPlainString().getBytes(UTF_8);
         } else if (value instanceof String text) {
             return text.getBytes(UTF_8);
+        } else if (value instanceof java.util.Date time && Math.abs(time.getTime()) > INFINITE_MILLIS) {
+            var end = time.getTime() < 0 ? FIRST : LAST;
+            return micros(accessor == Accessor.Date ? end.truncatedTo(ChronoUnit.DAYS) : end);
         } else if (value instanceof java.sql.Date date) {
             return micros(date.toLocalDate().atStartOfDay());
         } else if (value instanceof java.sql.Time time) {
             return micros(time.toLocalTime().atDate(LocalDate.EPOCH)) + Math.floorMod(time.getTime(), 1000) * 1000L;
         } else if (value instanceof Timestamp time && accessor == Accessor.LocalTimestamp) {
             return micros(time.toLocalDateTime());
+        } else if (value instanceof Timestamp time && accessor == Accessor.UtcTimestamp) {
+            return micros(time.toInstant());
         } else if (value instanceof Timestamp time) {
             boolean isOld = time.toInstant().isBefore(MODERN);
             return micros(isOld ? time.toLocalDateTime().atZone(ZoneId.systemDefault()).toInstant() : time.toInstant());
@@ -387,6 +396,7 @@ public final class Bridge {
                 case Date -> statement.setDate(at, java.sql.Date.valueOf(local(values.readLong()).toLocalDate()));
                 case Time -> statement.setObject(at, local(values.readLong()).toLocalTime());
                 case LocalTimestamp -> statement.setTimestamp(at, Timestamp.valueOf(local(values.readLong())));
+                case UtcTimestamp -> statement.setTimestamp(at, Timestamp.from(instant(values.readLong())));
                 case Instant -> statement.setTimestamp(at, timestamp(instant(values.readLong())));
             }
         }
@@ -399,7 +409,7 @@ public final class Bridge {
     }
 
     private static long micros(Instant time) {
-        return time.getEpochSecond() * 1_000_000 + time.getNano() / 1000;
+        return Math.addExact(Math.multiplyExact(time.getEpochSecond(), 1_000_000), time.getNano() / 1000);
     }
 
     private static long micros(LocalDateTime time) {

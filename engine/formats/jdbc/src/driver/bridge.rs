@@ -6,8 +6,8 @@ use super::options::{Database, JvmOptions};
 use super::vendors::Described;
 use crate::error::{self, Result, of_server, other, unsupported};
 use firesteel_common::Secret;
+use firesteel_common::java_options::argument_file;
 use firesteel_sources::SourceError;
-use std::collections::BTreeMap;
 use std::io::{BufRead, Write};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -18,10 +18,11 @@ use tokio::net::TcpStream;
 /// It holds only the rows on their way.
 const HEAP: &str = "-Xmx384m";
 
-static JVMS: Mutex<BTreeMap<JvmOptions, Jvm>> = Mutex::new(BTreeMap::new());
+static JVMS: Mutex<Vec<Jvm>> = Mutex::new(Vec::new());
 
 /// It ends when its standard input closes.
 struct Jvm {
+    options: JvmOptions,
     child: Child,
     port: u16,
     secret: Secret,
@@ -31,11 +32,12 @@ impl Jvm {
     /// Its port and its secret. It is started if it does not run. Blocks.
     fn address(options: &JvmOptions, jar_directory: Option<&Path>) -> Result<(u16, Secret)> {
         let mut jvms = JVMS.lock().unwrap_or_else(PoisonError::into_inner);
-        jvms.retain(|_, jvm| matches!(jvm.child.try_wait(), Ok(None)));
-        if !jvms.contains_key(options) {
-            jvms.insert(options.clone(), Self::start(options, jar_directory)?);
-        }
-        Ok((jvms[options].port, jvms[options].secret.clone()))
+        jvms.retain_mut(|jvm| matches!(jvm.child.try_wait(), Ok(None)));
+        let jvm = match jvms.iter().find(|jvm| jvm.options == *options) {
+            Some(running) => running,
+            None => jvms.push_mut(Self::start(options, jar_directory)?),
+        };
+        Ok((jvm.port, jvm.secret.clone()))
     }
 
     fn start(options: &JvmOptions, jar_directory: Option<&Path>) -> Result<Self> {
@@ -54,10 +56,14 @@ impl Jvm {
             .map(|jar| jar_directory.map_or_else(|| jar.path.clone(), |all| all.join(&jar.parcel)));
         let source = tempfile::Builder::new().suffix(".java").tempfile().map_err(other)?;
         std::fs::write(&source, include_str!("Bridge.java")).map_err(other)?;
+        let properties = tempfile::NamedTempFile::new().map_err(other)?;
+        std::fs::write(&properties, argument_file(options.properties.iter().map(Secret::expose)))
+            .map_err(other)?;
 
         let mut command = Command::new(java.ok_or_else(|| no_jdk(&"there is no java"))?);
         command.args([HEAP, "-XX:+UseSerialGC", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError"]);
         command.args(["-Xlog:disable", "-XX:+DisplayVMOutputToStderr", "--enable-native-access=ALL-UNNAMED"]);
+        command.arg(format!("@{}", properties.path().display()));
         command.arg(format!("-Duser.timezone={}", options.time_zone));
         command.arg(format!("-Djava.io.tmpdir={}", std::env::temp_dir().display()));
         command.arg("-cp").arg(std::env::join_paths(jars).map_err(other)?).arg(source.path());
@@ -77,7 +83,7 @@ impl Jvm {
             let _ = std::io::BufReader::new(output).read_line(&mut port);
         }
         match port.trim().parse() {
-            Ok(port) => Ok(Self { child, port, secret }),
+            Ok(port) => Ok(Self { options: options.clone(), child, port, secret }),
             Err(_) => Err(no_jdk(&format!("it has ended with {}", child.wait().map_err(other)?))),
         }
     }

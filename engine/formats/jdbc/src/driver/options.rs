@@ -6,7 +6,8 @@ use crate::error::{Result, invalid, unsupported};
 use crate::options::{Properties, without_password};
 use crate::read::ReadOptions;
 use crate::write::{OnConflict, WriteOptions};
-use firesteel_common::settings::{JAVA_HOME, TIME_ZONE, WORKING_DIRECTORY};
+use firesteel_common::java_options::Jvm;
+use firesteel_common::settings::{JAVA_HOME, WORKING_DIRECTORY};
 use firesteel_common::{Secret, hex};
 use firesteel_types::options::{SPELLINGS, USE_DRIVER};
 use serde::{Deserialize, Serialize};
@@ -30,7 +31,7 @@ const WITHOUT_EFFECT: [&str; 7] = [
     "hint",
 ];
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Jar {
     /// Its name in an executor's [`JarDirectory`].
     pub parcel: String,
@@ -43,12 +44,14 @@ pub struct Jar {
 pub struct JarDirectory(pub PathBuf);
 
 /// What tells one JVM from another.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JvmOptions {
     pub jars: Vec<Jar>,
     pub java_home: Option<PathBuf>,
     /// Drivers mean times without a zone in the JVM's.
     pub time_zone: String,
+    /// The user's `-D` options, such as a trust store and its password.
+    pub properties: Vec<Secret>,
     /// For the files of embedded databases.
     pub directory: Option<PathBuf>,
 }
@@ -115,11 +118,14 @@ impl DriverOptions {
             properties.take(name);
         }
 
-        let zone = settings.get(TIME_ZONE.about.name).or(settings.get("spark.sql.session.timeZone"));
+        // The driver and the executors open the same connections, so each gets the properties of both.
+        let jvm_properties =
+            [Jvm::Driver, Jvm::of_tasks(settings)].map(|jvm| jvm.properties(settings)).concat();
         let jvm = JvmOptions {
             jars: Vec::new(),
             java_home: settings.get(JAVA_HOME.about.name).map(PathBuf::from),
-            time_zone: zone.map_or("UTC", String::as_str).to_owned(),
+            time_zone: crate::time::zone_of_drivers(settings).unwrap_or_else(|| "UTC".to_owned()),
+            properties: jvm_properties.into_iter().map(Secret::new).collect(),
             directory: settings.get(WORKING_DIRECTORY.about.name).map(PathBuf::from),
         };
         let vendor = Vendor::of(&scheme);

@@ -4,7 +4,6 @@ use super::bridge::Connection;
 use super::filters::{Pushed, pushed};
 use super::options::{Database, DriverOptions, JarDirectory};
 use super::rows::{self, Accessor};
-use super::vendors::jdbc_type;
 use crate::column::{self, Column, Comparison};
 use crate::error::{Result, in_task, no_column, other, unsupported};
 use crate::names::position;
@@ -75,7 +74,7 @@ impl DriverTable {
                 .find(|field| index(field) == Some(at));
             let data_type = custom.map(|field| field.data_type.clone()).or(own_type.clone());
             let Some((accessor, data_type)) =
-                data_type.and_then(|known| Some((column.accessor(&known)?, known)))
+                data_type.and_then(|known| Some((column.accessor(options.vendor, &known)?, known)))
             else {
                 let what = format!("the type {} of the column {}", column.type_name, column.name);
                 return Err(unsupported(
@@ -84,24 +83,9 @@ impl DriverTable {
                 ));
             };
 
-            use jdbc_type::{
-                BIGINT, DATE, DECIMAL, INTEGER, NUMERIC, NVARCHAR, SMALLINT, TIMESTAMP, TINYINT, VARCHAR,
-            };
             let is_comparable = own_type
                 .is_some_and(|own| column::arrow_type(&own) == column::arrow_type(&data_type))
-                && matches!(
-                    column.jdbc_type,
-                    TINYINT
-                        | SMALLINT
-                        | INTEGER
-                        | BIGINT
-                        | NUMERIC
-                        | DECIMAL
-                        | DATE
-                        | TIMESTAMP
-                        | VARCHAR
-                        | NVARCHAR
-                );
+                && column.is_comparable(options.vendor);
             let comparison = if is_comparable { Comparison::Same } else { Comparison::Different };
             let select = connection.quoted(&column.name);
             columns.push(Column { name: column.name.clone(), data_type, select, wire_type: 0, comparison });
@@ -113,6 +97,7 @@ impl DriverTable {
             column: &|column| column.select.clone(),
             date: &|text| format!("{{d '{text}'}}"),
             timestamp: &|text| format!("{{ts '{text}'}}"),
+            zone: time::zone(&options.database.jvm.time_zone),
         };
         let splits = requested_splits(&read.partitioning, options.num_partitions, &columns, name, &sql)?;
         Ok(Self { splits: splits.unwrap_or_else(|| vec![String::new()]), options, columns, accessors })

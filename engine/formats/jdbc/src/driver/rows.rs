@@ -27,6 +27,8 @@ pub enum Accessor {
     Date,
     Time,
     LocalTimestamp,
+    /// A time without a zone, which the driver is given as if it were in UTC.
+    UtcTimestamp,
     Instant,
 }
 
@@ -76,7 +78,7 @@ pub fn decode_row(bytes: &mut &[u8], accessors: &[Accessor], rows: &mut BatchBui
                 Value::Int(bytes.try_get_i64().map_err(other)?)
             }
             Accessor::Instant => Value::Instant(bytes.try_get_i64().map_err(other)?),
-            Accessor::Date | Accessor::Time | Accessor::LocalTimestamp => {
+            Accessor::Date | Accessor::Time | Accessor::LocalTimestamp | Accessor::UtcTimestamp => {
                 Value::Local(bytes.try_get_i64().map_err(other)?)
             }
         };

@@ -79,11 +79,21 @@ pub struct Described {
 
 impl Described {
     /// How its values are fetched if they are read as this type.
-    pub fn accessor(&self, data_type: &DataType) -> Option<Accessor> {
-        let accessor = Accessor::of(data_type)?;
+    pub fn accessor(&self, vendor: Vendor, data_type: &DataType) -> Option<Accessor> {
         let is_time_of_day =
-            self.jdbc_type == TIME && matches!(accessor, Accessor::Instant | Accessor::LocalTimestamp);
-        Some(if is_time_of_day { Accessor::Time } else { accessor })
+            self.jdbc_type == TIME && matches!(data_type, DataType::Timestamp | DataType::TimestampNtz);
+        if is_time_of_day { Some(Accessor::Time) } else { vendor.accessor(data_type) }
+    }
+
+    /// Whether the database compares it with a parameter of its Spark type.
+    pub fn is_comparable(&self, vendor: Vendor) -> bool {
+        match self.jdbc_type {
+            // Its driver calls enums so, too.
+            VARCHAR if vendor == Vendor::Postgres => ["varchar", "text"].contains(&self.type_name.as_str()),
+            TINYINT | SMALLINT | INTEGER | BIGINT | NUMERIC | DECIMAL => true,
+            DATE | TIMESTAMP | VARCHAR | NVARCHAR => true,
+            _ => false,
+        }
     }
 }
 
@@ -97,6 +107,15 @@ impl Vendor {
             "postgresql" => Self::Postgres,
             "sqlserver" => Self::SqlServer,
             _ => Self::Other,
+        }
+    }
+
+    /// Only Spark's dialect for PostgreSQL takes a `TIMESTAMP_NTZ` for the database's wall clock. Tables that Spark has written
+    /// elsewhere have it shifted from UTC to the JVM's zone.
+    pub fn accessor(self, data_type: &DataType) -> Option<Accessor> {
+        match Accessor::of(data_type)? {
+            Accessor::LocalTimestamp if self != Self::Postgres => Some(Accessor::UtcTimestamp),
+            accessor => Some(accessor),
         }
     }
 

@@ -5,7 +5,7 @@
 use super::bridge::Connection;
 use super::options::DriverOptions;
 use super::rows::{self, Accessor};
-use super::vendors::Described;
+use super::vendors::{Described, Vendor};
 use crate::error::{
     CONNECTION_LOST, OUTCOME_UNKNOWN, Result, TABLE_EXISTS, invalid, no_column, other, unsupported,
 };
@@ -42,10 +42,11 @@ pub struct DriverWrite {
 impl DriverWrite {
     /// `None` if there is nothing to do. `fields` are those of the rows.
     pub async fn plan(options: DriverOptions, fields: Vec<Field>, mode: &Mode) -> Result<Option<Self>> {
-        if options.from.contains('(') {
+        if options.from.starts_with('(') {
             return Err(invalid("a query cannot be written; name a table in the option dbtable"));
         }
-        let accessor = |field: &Field| Accessor::of(&field.data_type).ok_or_else(|| unwritable(field));
+        let accessor =
+            |field: &Field| options.vendor.accessor(&field.data_type).ok_or_else(|| unwritable(field));
         let accessors = fields.iter().map(accessor).collect::<Result<_>>()?;
 
         let mut connection = Connection::open(&options.database, None).await?;
@@ -103,7 +104,8 @@ impl DriverWrite {
         let is_atomic = wants_atomic && connection.has_transactions;
         let is_new = !matches!(self.target, Target::Kept { .. });
         if is_atomic && is_new && !connection.has_transactional_ddl {
-            return self.publish_by_renaming(&mut connection).await.map(|()| Vec::new());
+            self.publish_by_renaming(&mut connection).await?;
+            return Ok(Vec::from_iter(self.add_comment(&mut connection).await));
         }
 
         if is_atomic {
@@ -129,7 +131,22 @@ impl DriverWrite {
             "{} has no transactions, so a write that fails may leave some rows",
             self.options.scheme()
         );
-        Ok(Vec::from_iter((wants_atomic && !is_atomic).then_some(no_transactions)))
+        let mut notices = Vec::from_iter((wants_atomic && !is_atomic).then_some(no_transactions));
+        if is_new {
+            notices.extend(self.add_comment(&mut connection).await);
+        }
+        Ok(notices)
+    }
+
+    /// As in Spark, a database without comments costs only the notice that this returns.
+    async fn add_comment(&self, connection: &mut Connection) -> Option<String> {
+        let comment = self.options.write.comment.as_ref().filter(|comment| !comment.is_empty())?;
+        let text = comment.replace('\'', "''");
+        // Some databases take a backslash for an escape, by which the text could end its quotes.
+        let text = if self.options.vendor == Vendor::Other { text.replace('\\', "/") } else { text };
+        let statement = format!("COMMENT ON TABLE {} IS '{text}'", self.options.from);
+        let error = connection.execute(&[&statement]).await.err()?;
+        Some(format!("the table is written, but without its tableComment: {}", error.message))
     }
 
     async fn publish_by_renaming(&mut self, connection: &mut Connection) -> Result<()> {

@@ -9,6 +9,7 @@ use crate::names::position;
 use crate::table_info::TableInfo;
 use crate::time::{self, DAY};
 use crate::{Dialect, TableName};
+use firesteel_sources::columnar::Zone;
 use firesteel_types::DataType;
 
 const PARTITIONS: u64 = 8;
@@ -43,6 +44,8 @@ pub struct SplitSql<'a> {
     pub column: &'a (dyn Fn(&Column) -> String + Sync),
     pub date: &'a (dyn Fn(&str) -> String + Sync),
     pub timestamp: &'a (dyn Fn(&str) -> String + Sync),
+    /// In which the database may take such a timestamp.
+    pub zone: Zone,
 }
 
 /// Those that the options ask for, if they do. `count` is `numPartitions`.
@@ -87,6 +90,8 @@ pub fn requested_splits(
     let literal = |value: i128| match unit {
         None => Some(value.to_string()),
         Some(DAY) => time::date_text(value as i64).as_deref().map(sql.date),
+        // It would be moved behind the next boundaries, and two ranges would have the same rows.
+        Some(_) if time::is_skipped(value as i64, &sql.zone) => None,
         Some(_) => time::timestamp_text(value as i64).as_deref().map(sql.timestamp),
     };
     let boundaries = boundaries(lower, upper, count.unwrap_or(1));
@@ -99,7 +104,12 @@ impl JdbcTable {
     pub(super) fn requested_splits(&self) -> Result<Option<Vec<String>>> {
         let dialect = self.options.endpoint.dialect;
         let text = |text: &str| dialect.text(text);
-        let sql = SplitSql { column: &|column| dialect.quote(&column.name), date: &text, timestamp: &text };
+        let sql = SplitSql {
+            column: &|column| dialect.quote(&column.name),
+            date: &text,
+            timestamp: &text,
+            zone: time::zone(&self.options.endpoint.time_zone),
+        };
         requested_splits(
             &self.options.read.partitioning,
             self.options.num_partitions,
