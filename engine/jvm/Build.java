@@ -43,6 +43,7 @@ public final class Build {
             new Redirect("sql/catalyst/encoders/JavaSerializationCodec", "decode", "([B)", "Codecs"),
             new Redirect("sql/catalyst/encoders/KryoSerializationCodec$", "apply", "Codec;", "Codecs"),
             new Redirect("sql/internal/DefaultSqlApiConf$", "datetimeJava8ApiEnabled", "", "Settings"),
+            new Redirect("sql/connect/DataFrameReader", "jdbc", "[Ljava/lang/String;", "driver/Datasets"),
             new Redirect("sql/connect/Dataset", "groupByKey", "Function1;", "driver/Datasets"),
             new Redirect("sql/connect/Dataset", "reduce", "Function2;", "driver/Datasets"),
             new Redirect("sql/connect/Dataset", "show", "(IIZ)", "driver/Datasets"),

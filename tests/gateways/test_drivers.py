@@ -35,6 +35,14 @@ def test_the_jvms_zone_and_properties_count_as_in_spark(site):
 
 
 @pytest.mark.long
+def test_a_jar_with_no_predicate_reads_no_row(site):
+    site.output("javac", "-proc:none", "-cp", f"{SPARK_4}/jars/*", "-d", "classes", JOBS / "Predicates.java")
+    site.output("jar", "--create", "--file=job.jar", "--main-class=Predicates", "-C", "classes", ".")
+    flags = ["--master=local[2]", f"--conf=firesteel.jvm.clientJars={SPARK_4}/jars", "--jars", JARS["h2"]]
+    assert site.output("spark-submit", *flags, "job.jar", url(site, "h2")) == "4\n0\n"
+
+
+@pytest.mark.long
 def test_executors_read_postgresql_through_its_jar(site):
     site.start_cluster()
     site.env |= {name: os.environ[name] for name in ("DATABASE_USER", "DATABASE_PASSWORD_FILE")}

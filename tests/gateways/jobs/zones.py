@@ -32,6 +32,8 @@ execute("""CREATE TABLE IF NOT EXISTS minutes AS
 bounds = {"lowerBound": "2024-03-10 00:00:00", "upperBound": "2024-03-11 00:00:00"}
 spring = read(dbtable="minutes", partitionColumn="at", numPartitions=32, **bounds)
 show("over a clock change", spring.selectExpr("count(*)", "sum(id)"))
+first_day = read(query="SELECT DATE '0001-01-01' AS first_day")
+print("the first day", first_day.where("first_day = '0001-01-01'").count())
 print("no predicate", spark.read.jdbc(url, "minutes", predicates=[]).count())
 
 spark.sql("SELECT TIMESTAMP_NTZ '2024-06-01 12:00:00' AS t").write.jdbc(url, '"noon (eu)"', "overwrite")

@@ -3,6 +3,7 @@ package firesteel.driver;
 import java.io.Serializable;
 import java.util.List;
 import java.util.Locale;
+import java.util.Properties;
 import java.util.stream.Stream;
 import org.apache.spark.api.java.function.MapPartitionsFunction;
 import org.apache.spark.connect.proto.CommonInlineUserDefinedFunction;
@@ -10,10 +11,12 @@ import org.apache.spark.connect.proto.Expression;
 import org.apache.spark.sql.Column;
 import org.apache.spark.sql.Encoder;
 import org.apache.spark.sql.Encoders;
+import org.apache.spark.sql.Row;
 import org.apache.spark.sql.TypedColumn;
 import org.apache.spark.sql.catalyst.encoders.AgnosticEncoder;
 import org.apache.spark.sql.catalyst.encoders.AgnosticEncoders;
 import org.apache.spark.sql.connect.ColumnNodeToProtoConverter$;
+import org.apache.spark.sql.connect.DataFrameReader;
 import org.apache.spark.sql.connect.Dataset;
 import org.apache.spark.sql.connect.KeyValueGroupedDataset;
 import org.apache.spark.sql.connect.KeyValueGroupedDatasetImpl;
@@ -38,6 +41,11 @@ public final class Datasets {
     public static void show(Dataset<?> self, int rows, int truncate, boolean isVertical) {
         self.showOriginal(rows, truncate, isVertical);
         scala.Console.println();
+    }
+
+    /** An empty list of predicates reads no row. The protocol cannot tell it from no list, which reads all. */
+    public static Dataset<Row> jdbc(DataFrameReader self, String url, String table, String[] predicates, Properties properties) {
+        return self.jdbcOriginal(url, table, predicates.length == 0 ? new String[] {"1=0"} : predicates, properties);
     }
 
     public static <T> T reduce(Dataset<T> self, Function2<T, T, T> function) {

@@ -1,11 +1,15 @@
 //! Filters as a driver gets them, with their values as parameters. As in Spark, the database's collation compares strings. Pure.
 
 use super::rows::Accessor;
+use super::vendors::Vendor;
+use crate::time;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{BinaryExpr, Expr, Operator};
 
 /// SQL Server takes 2,100 in a statement, and Oracle 1,000 in a list.
 const PARAMETERS_MAX: usize = 200;
+/// 1582-10-15. Drivers do not agree on which day a `java.sql.Date` before it means.
+const FIRST_GREGORIAN_DAY: i32 = -141_427;
 
 pub struct Pushed {
     pub sql: String,
@@ -13,13 +17,18 @@ pub struct Pushed {
 }
 
 /// `column` gives the SQL and the accessor of a column whose values the database can compare.
-pub fn pushed(filter: &Expr, column: &dyn Fn(&str) -> Option<(String, Accessor)>) -> Option<Pushed> {
-    let mut translator = Translator { column, parameters: Vec::new(), nodes: 0 };
+pub fn pushed(
+    filter: &Expr,
+    vendor: Vendor,
+    column: &dyn Fn(&str) -> Option<(String, Accessor)>,
+) -> Option<Pushed> {
+    let mut translator = Translator { vendor, column, parameters: Vec::new(), nodes: 0 };
     let sql = translator.condition(filter)?;
     Some(Pushed { sql, parameters: translator.parameters })
 }
 
 struct Translator<'a> {
+    vendor: Vendor,
     column: &'a dyn Fn(&str) -> Option<(String, Accessor)>,
     parameters: Vec<(ScalarValue, Accessor)>,
     nodes: usize,
@@ -73,6 +82,14 @@ impl Translator<'_> {
         // Derby gives a parameter its column's type, and refuses a number beyond that.
         if value.data_type().is_integer() {
             return Some(value.to_string());
+        }
+        if let ScalarValue::Date32(Some(day @ ..FIRST_GREGORIAN_DAY)) = value {
+            let text = time::date_text((*day).into())?;
+            return Some(if self.vendor == Vendor::Oracle {
+                format!("{{d '{text}'}}")
+            } else {
+                format!("'{text}'")
+            });
         }
         self.parameters.push((value.clone(), accessor));
         Some("?".to_owned())

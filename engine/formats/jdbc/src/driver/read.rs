@@ -120,7 +120,7 @@ impl DriverTable {
                 .position(|column| column.name == name && column.comparison == Comparison::Same)?;
             Some((self.columns[at].select.clone(), self.accessors[at]))
         };
-        pushed(filter, &column).filter(|_| self.options.read.pushes_filters)
+        pushed(filter, self.options.vendor, &column).filter(|_| self.options.read.pushes_filters)
     }
 }
 
