@@ -35,6 +35,7 @@ fn tool_with(part: &str) -> String {
         "hatchling" | "py4j" => "wheel",
         "releases" | "oldest" | "delta-3" => "releases",
         _ if part.starts_with("releases/pyspark-4") => "full",
+        _ if part.starts_with("releases/") => "releases",
         library => library,
     };
     format!("pyspark {argument}")
