@@ -35,6 +35,20 @@ def test_the_jvms_zone_and_properties_count_as_in_spark(site):
 
 
 @pytest.mark.long
+def test_stored_times_are_in_the_zone_of_the_jvm_that_would_run_the_tasks(site):
+    job = JOBS / "wall_clock.py"
+    of_driver = "--driver-java-options=-Duser.timezone=America/New_York"
+    of_executors = "--conf=spark.executor.extraJavaOptions=-Duser.timezone=Asia/Tokyo"
+    assert site.output("spark-submit", "--master=local[2]", job, "write") == "UTC 12 12\n"
+    assert site.output("spark-submit", "--master=local[2]", of_driver, of_executors, job) == "America/New_York 16 16\n"
+
+    site.start_cluster()
+    master = f"--master={site.url}"
+    assert site.output("spark-submit", master, of_driver, job) == "America/New_York 12 12\n"
+    assert site.output("spark-submit", master, of_driver, of_executors, job) == "America/New_York 3 3\n"
+
+
+@pytest.mark.long
 def test_a_jar_with_no_predicate_reads_no_row(site):
     site.output("javac", "-proc:none", "-cp", f"{SPARK_4}/jars/*", "-d", "classes", JOBS / "Predicates.java")
     site.output("jar", "--create", "--file=job.jar", "--main-class=Predicates", "-C", "classes", ".")
