@@ -13,8 +13,8 @@
 #   --test NAME     only the tests of this test binary, such as engine
 #   --case NAME     of the scripts, queries or pytest cases in these tests, only those with NAME in their names
 #   --long          more seeds and rounds, and every case in every configuration
-#   --seed N        shifts the shares of the cases that costly tests run [0; for suites it changes daily;
-#                   with a filter they run all cases]
+#   --seed N        shifts the shares of the cases that costly tests run [0; with --all it changes daily;
+#                   with --suite, --changed or a filter they run all cases]
 #   --lint          compiles with clippy, and also runs Ruff, mypy, cargo-deny, Helm's lint and actionlint
 #   --record        writes the CPU time of each test that passes to tests/costs.tsv
 #   --release       tests optimised programs

@@ -86,15 +86,17 @@ def select(options: argparse.Namespace, table: SuiteTable, changed: Sequence[str
 
 
 def seed_of_shares(options: argparse.Namespace, today: datetime.date) -> int | None:
-    """None takes all cases, so that a test that is run by its name repeats a failure of any share."""
+    """None takes all cases. Only the plain run and --all take shares, so a chosen test or suite repeats any failure."""
     if options.long or options.case:
         return None
     if options.seed is not None:
         return int(options.seed)
-    if (options.filters or options.test) and not options.record:
+    is_chosen = options.filters or options.test or options.suite or options.changed
+    # Costs and budgets are those of a share.
+    if is_chosen and not options.record:
         return None
-    # By the day: nightly runs go through all shares in turn, and a second run repeats the first.
-    return today.toordinal() if options.all or options.suite or options.changed else 0
+    # By the day, so that runs go through all shares in turn, and a second run repeats the first.
+    return today.toordinal() if options.all else 0
 
 
 def find_nextest() -> str | None:

@@ -17,7 +17,7 @@ pub fn chosen_case() -> Option<String> {
     std::env::var("FIRESTEEL_TEST_CASE").ok().filter(|name| !name.is_empty())
 }
 
-/// The argument of `scripts/test.sh --seed`, which changes daily for the suites. A run of all cases has none.
+/// The argument of `scripts/test.sh --seed`, which changes daily with `--all`. A run of all cases has none.
 fn seed() -> Option<usize> {
     match std::env::var("FIRESTEEL_TEST_SEED").as_deref() {
         Ok("all") => None,
@@ -36,8 +36,8 @@ pub struct Share {
 impl Share {
     pub const ALL: Self = Self { index: 0, count: 1 };
 
-    /// `index` is from 0, and the run's seed shifts it. A long run takes all cases, as does a run of tests or cases
-    /// that are chosen by name.
+    /// `index` is from 0, and the run's seed shifts it. A long run takes all cases, as does a run of suites,
+    /// tests or cases that are chosen by name.
     pub fn of(index: usize, count: usize) -> Self {
         assert!(index < count);
         seed().map_or(Self::ALL, |seed| Self { index: (index + seed % count) % count, count })

@@ -92,7 +92,10 @@ def test_a_change_that_touches_no_suite_is_named():
     [
         ("", 0),
         ("--all", 32),
-        ("--since HEAD", 32),
+        ("--since HEAD", None),
+        ("--changed", None),
+        ("--suite lakes", None),
+        ("--suite lakes --record", 0),
         ("delta::", None),
         ("--suite lakes delta::", None),
         ("delta:: --seed 7", 7),
@@ -100,7 +103,7 @@ def test_a_change_that_touches_no_suite_is_named():
         ("--all --long", None),
     ],
 )
-def test_a_test_that_is_chosen_by_name_runs_all_its_cases(arguments, seed):
+def test_a_chosen_test_or_suite_runs_all_its_cases(arguments, seed):
     options, _ = run_tests.parse_options(arguments.split())
 
     assert run_tests.seed_of_shares(options, datetime.date.fromordinal(32)) == seed
