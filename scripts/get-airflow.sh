@@ -14,7 +14,9 @@ provider=6.4.1
 livy=4.6.4
 dir="${CARGO_TARGET_DIR:-target}/airflow"
 # .python-version chooses the Python. This Airflow refuses 3.15.
-versions="$airflow $provider $livy $(python3 -c 'import sys; print(*sys.version_info[:2], sep=".")')"
+scripts/get-older-python.sh
+python=${dir%/*}/conda/python/bin/python
+versions="$airflow $provider $livy $("$python" --version)"
 
 install() {
     timeout 900 "$dir/bin/pip" install --quiet --no-input --disable-pip-version-check --no-compile "$@" ||
@@ -24,7 +26,7 @@ install() {
 [ "$(cat "$dir/versions" 2>/dev/null)" != "$versions" ] || exit 0
 echo "get-airflow: Airflow $airflow from the Python registry"
 rm -rf "$dir"
-python3 -m venv "$dir" || fail "Python cannot make a virtual environment"
+"$python" -m venv "$dir" || fail "Python cannot make a virtual environment"
 # These are the provider's dependencies, with its extra for Kubernetes. PySpark's client is left out: only other operators import it.
 install "apache-airflow[cncf-kubernetes]==$airflow" apache-airflow-providers-common-compat requests tenacity \
     "apache-airflow-providers-apache-livy==$livy"

@@ -7,7 +7,8 @@
 #   client          an environment with the newest pyspark-client, and pytest. Every part brings it
 #   delta, iceberg, paimon, graphframes, kafka, excel, drivers, wheel     the libraries that tests of these use
 #   full            the newest full PySpark, with Spark's jars
-#   releases        the client of each release that Firesteel serves, and the full PySpark 3.5
+#   releases        the client of each release that Firesteel serves, and the full PySpark 3.5. They get a second
+#                   environment, with Python 3.14 and pandas 2
 #   pyspark==4.1.0  this version of pyspark or pyspark-client
 #   --all           all of these, and the full PySpark of each release, 2 GB
 set -eu
@@ -15,6 +16,8 @@ cd "$(dirname "$0")/.."
 newest=4.3.0
 oldest=4.0.0
 releases="$oldest 4.1.3 4.2.1 $newest"
+# As in pyproject.toml.
+pandas=('pandas<3; python_version < "3.15"' 'pandas<3.1')
 usual_parts=(client delta iceberg paimon graphframes kafka excel drivers wheel full releases)
 # Where tests/src/pyspark.rs looks for it.
 dir="${CARGO_TARGET_DIR:-target}/pyspark"
@@ -25,7 +28,7 @@ parts=()
 [ $# -gt 0 ] || parts=("${usual_parts[@]}")
 for argument in "$@"; do
     case "$argument" in
-        -h | --help) sed -n '2,12s/^# \{0,1\}//p' "$0" && exit 0 ;;
+        -h | --help) sed -n '2,13s/^# \{0,1\}//p' "$0" && exit 0 ;;
         --all)
             parts+=("${usual_parts[@]}")
             for version in $releases; do parts+=("pyspark==$version"); done
@@ -61,17 +64,26 @@ get_release() {
 }
 
 get_client() {
-    # .python-version chooses it: pandas 2, which PySpark needs, has no build for a newer one.
     local versions
     versions="$newest $oldest $(python3 -c 'import sys; print(*sys.version_info[:2], sep=".")')"
     if [ "$(cat "$dir/versions" 2>/dev/null)" != "$versions" ]; then
         echo "get-pyspark: an environment with pyspark-client $newest"
         rm -rf "$dir"
         python3 -m venv "$dir" || fail "Python cannot make a virtual environment"
-        pip install "pyspark-client==$newest" "pandas<3" || fail "it could not be installed"
+        pip install "pyspark-client==$newest" "${pandas[@]}" || fail "it could not be installed"
         echo "$versions" >"$dir/versions"
     fi
     fill "$dir/pytest" install "pytest>=8,<10" "pytest-xdist>=3,<4" --target
+}
+
+get_pandas_2() {
+    local environment=$dir/pandas-2
+    [ ! -e "$environment/complete" ] || return 0
+    scripts/get-older-python.sh
+    echo "get-pyspark: an environment with pandas 2"
+    "${dir%/*}/conda/python/bin/python" -m venv --clear "$environment" || fail "Python cannot make a virtual environment"
+    pip --python "$environment/bin/python" install "pyspark-client==$newest" "${pandas[@]}" || fail "it could not be installed"
+    touch "$environment/complete"
 }
 
 get_part() {
@@ -80,6 +92,7 @@ get_part() {
         # Delta's Python API, and a second implementation of the format. With its dependencies, delta-spark would bring a full PySpark.
         delta) fill "$dir/delta" install --no-deps delta-spark==4.4.1 importlib_metadata zipp deltalake==1.8.0 arro3-core Deprecated wrapt --target ;;
         # Second implementations of Iceberg and Paimon. Both use the environment's pyarrow, of which pypaimon would bring an older one.
+        # pyiceberg has no wheel for Python 3.15, and runs in the scripts' own process, so pip compiles its one C file.
         iceberg) fill "$dir/iceberg" install "pyiceberg[sql-sqlite,pyiceberg-core]==0.12.0" --target ;;
         paimon)
             fill "$dir/paimon" install --no-deps pypaimon==2.1.0 polars==1.44.2 polars-runtime-32==1.44.2 "cachetools<6" \
@@ -103,6 +116,7 @@ get_part() {
             ;;
         full) get_release "pyspark==$newest" ;;
         releases)
+            get_pandas_2
             for version in $releases; do get_release "pyspark-client==$version"; done
             get_release pyspark==3.5.10
             fill "$dir/delta-3" install --no-deps delta-spark==3.3.3 importlib_metadata zipp --target

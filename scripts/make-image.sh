@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes the container image for masters, workers and submit, with buildah, podman or docker.
 #
-# usage: scripts/make-image.sh [--save FILE] TAG [BASE]     BASE is an image with Python [python:3.14-slim]
+# usage: scripts/make-image.sh [--save FILE] TAG [BASE]     BASE is an image with Python [python:3.15-slim]
 #
 # It builds the programs, unless FIRESTEEL_BIN_DIR names ready ones. --save also writes the image into a file for `docker load`.
 set -eu

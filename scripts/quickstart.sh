@@ -121,7 +121,7 @@ else
     step "PySpark"
     cat <<END
 $python has no client of PySpark 4. To see ${script#"$root/"} run, too (it needs no Java):
-  python3 -m venv ~/pyspark && . ~/pyspark/bin/activate && pip install pyspark-client && scripts/quickstart.sh
+  python3 -m venv ~/pyspark && . ~/pyspark/bin/activate && pip install pyspark-client 'pandas<3.1' && scripts/quickstart.sh
 END
 fi
 

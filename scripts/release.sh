@@ -6,7 +6,7 @@
 #
 #   --target MACHINE    x86_64 or aarch64 [this machine's]
 #   --no-image          leaves the image out, which needs buildah, podman or docker
-#   --base IMAGE        the image's base [python:3.14-slim]
+#   --base IMAGE        the image's base [python:3.15-slim]
 #   --profile NAME      Cargo's profile [release]; dev is for trying this script
 #
 # It builds the programs, unless FIRESTEEL_BIN_DIR names ready ones.

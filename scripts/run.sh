@@ -32,7 +32,8 @@ if [ -z "${PYSPARK_PYTHON:-}" ] && ! has_pyspark python3; then
     if [ ! -e "$environment/complete" ]; then
         echo "installing PySpark's client into $environment ..." >&2
         python3 -m venv "$environment" >&2 || fail "Python cannot make a virtual environment" "apt-get install python3-venv"
-        "$environment/bin/pip" install --disable-pip-version-check 'pyspark-client>=4.0,<4.4' 'pandas<3' >&2 ||
+        "$environment/bin/pip" install --disable-pip-version-check 'pyspark-client>=4.0,<4.4' \
+            'pandas<3; python_version < "3.15"' 'pandas<3.1' >&2 ||
             fail "PySpark's client could not be installed" "PYSPARK_PYTHON may name a Python that has it"
         touch "$environment/complete"
     fi

@@ -6,6 +6,11 @@ use crate::tools;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+/// The Python of the [`environment`], which has the newest pandas that PySpark takes.
+pub const PYTHON: &str = "bin/python";
+/// A second Python below the [`environment`]: 3.14, with pandas 2.
+pub const WITH_PANDAS_2: &str = "pandas-2/bin/python";
+
 /// Where `scripts/get-pyspark.sh` puts it: beside `release`.
 pub fn environment() -> PathBuf {
     target_dir().join("pyspark")
@@ -31,9 +36,9 @@ pub fn scripts_in(folder: &str) -> Vec<String> {
 /// The tool of `tests/suites.toml` that brings a path below the [`environment`].
 fn tool_with(part: &str) -> String {
     let argument = match part {
-        "versions" | "bin" | "bin/python" | "pytest" => "client",
+        "versions" | "bin" | PYTHON | "pytest" => "client",
         "hatchling" | "py4j" => "wheel",
-        "releases" | "oldest" | "delta-3" => "releases",
+        "releases" | "oldest" | "delta-3" | WITH_PANDAS_2 => "releases",
         _ if part.starts_with("releases/pyspark-4") => "full",
         _ if part.starts_with("releases/") => "releases",
         library => library,
@@ -53,9 +58,14 @@ pub fn library(name: &str) -> PathBuf {
 }
 
 /// The cluster with so many more workers, which have the client. `None`, and a word about it, where that is not installed.
-pub fn with_workers(mut cluster: Cluster, workers: usize) -> Option<Cluster> {
+pub fn with_workers(cluster: Cluster, workers: usize) -> Option<Cluster> {
+    with_workers_of(PYTHON, cluster, workers)
+}
+
+/// [`with_workers`], which have [`PYTHON`] or [`WITH_PANDAS_2`].
+pub fn with_workers_of(python: &str, mut cluster: Cluster, workers: usize) -> Option<Cluster> {
     installed("versions")?;
-    cluster.worker_args.push(format!("--python={}/bin/python", environment().display()));
+    cluster.worker_args.push(format!("--python={}", installed(python)?.display()));
     for _ in 0..workers {
         cluster.add_worker();
     }

@@ -5,17 +5,22 @@ import gc
 import importlib.util
 import os
 import sys
+import warnings
 from collections.abc import Iterator
 from importlib.machinery import PathFinder
 from types import ModuleType
 from typing import Any
 
 OLDEST_PYSPARK = (3, 5)
+# As in pyproject.toml.
+PANDAS = "pandas<3" if sys.version_info < (3, 15) else "pandas<3.1"
 REQUIRED = ("grpc", "grpc_status", "pandas", "pyarrow")
 
 
 def _run_without_jvm(module: ModuleType, loader: Any) -> None:
     """Runs PySpark's `__init__`. The full PySpark would start a JVM; this way it behaves as the thin client does."""
+    # It would come for nearly every function, and in every executor. `results.py` says it once, where it matters.
+    warnings.filterwarnings("ignore", "PySpark does not yet fully support pandas", FutureWarning)
     if "py4j" not in sys.modules and importlib.util.find_spec("py4j") is None:
         importlib.import_module("firesteel.py4j_stand_in").install()
 
@@ -75,11 +80,11 @@ def become_pyspark() -> None:
     spec = PathFinder.find_spec("pyspark", [path for path in sys.path if os.path.abspath(path) != site])
     other = "or name another Python with submit --python"
     if spec is None or spec.loader is None:
-        hint = f"{sys.executable} -m pip install pyspark-client, {other}"
+        hint = f"{sys.executable} -m pip install pyspark-client '{PANDAS}', {other}"
         _leave_failure(f"ModuleNotFoundError: {sys.executable} has no PySpark; {hint}, also one of --archives")
         raise ModuleNotFoundError(f"{sys.executable} has no PySpark\nhint: {hint}", name="pyspark")
     module = sys.modules["pyspark"]
-    module.__spec__, module.__loader__, module.__file__ = spec, spec.loader, spec.origin
+    vars(module).update(__spec__=spec, __loader__=spec.loader, __file__=spec.origin)
     module.__path__ = list(spec.submodule_search_locations or [])
     run_pyspark(module, spec.loader, other)
     os.environ["SPARK_CONNECT_MODE_ENABLED"] = "1"
@@ -95,7 +100,7 @@ def run_pyspark(module: ModuleType, loader: Any, other: str) -> None:
         hint = f"{sys.executable} -m pip install 'pyspark[connect]==3.5.*', {other}"
         raise ImportError(f"{sys.executable} has PySpark {version}, and 3.5 or later is needed\nhint: {hint}")
     if missing := [name for name in REQUIRED if name not in sys.modules and importlib.util.find_spec(name) is None]:
-        hint = f"{sys.executable} -m pip install 'pyspark[connect]=={version}' 'pandas<3', {other}"
+        hint = f"{sys.executable} -m pip install 'pyspark[connect]=={version}' '{PANDAS}', {other}"
         raise ImportError(f"{sys.executable} lacks {', '.join(missing)}, which PySpark needs here\nhint: {hint}")
 
     _run_without_jvm(module, loader)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import time
+import warnings
 from typing import Any
 
 import numpy as np
@@ -33,6 +34,20 @@ def install() -> None:
     # pandas 3 keeps texts in Arrow's form.
     if hasattr(core, "_convert_arrow_table_to_pandas") and pd.__version__.startswith("2."):
         core._convert_arrow_table_to_pandas = _with_plain_texts(core._convert_arrow_table_to_pandas)
+    if not pd.__version__.startswith(("1.", "2.")):
+        core.SparkConnectClient.to_pandas = _with_one_warning(core.SparkConnectClient.to_pandas)
+
+
+def _with_one_warning(plain: Any) -> Any:
+    message = "PySpark does not fully support pandas 3, and toPandas gives its types, such as `str` for `object`"
+    warn = functools.cache(lambda: warnings.warn_explicit(message, FutureWarning, "pyspark", 0))
+
+    @functools.wraps(plain)
+    def wrapper(*args: Any, **kwargs: Any) -> Any:
+        warn()
+        return plain(*args, **kwargs)
+
+    return wrapper
 
 
 def _by_columns(convert: Any) -> Any:

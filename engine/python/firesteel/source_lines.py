@@ -5,7 +5,7 @@ import io
 import linecache
 import textwrap
 import tokenize
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from types import FrameType
 from typing import Any
 
@@ -33,7 +33,7 @@ def of(frame: FrameType | None) -> str:
     return line.strip()[:CHARS_MAX].encode(errors="replace").decode()
 
 
-def sql_of_call(variables: dict[str, Any]) -> str | None:
+def sql_of_call(variables: Mapping[str, Any]) -> str | None:
     """Of a frame of PySpark's: the statement that `spark.sql` runs, or the one that a DataFrame or a writer's rows come from."""
     if isinstance(text := variables.get("sqlQuery"), str):
         return text

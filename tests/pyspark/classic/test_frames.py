@@ -232,7 +232,8 @@ def test_many_rows_come_to_pandas_as_few_do(spark, more_columns):
 
 
 def test_pandas_gets_nanoseconds(spark):
-    assert spark.sql("SELECT TIMESTAMP '2020-01-01' AS t").toPandas().t.dtype == "datetime64[ns]"
+    unit = "ns" if pd.__version__.startswith("2.") else "us"
+    assert spark.sql("SELECT TIMESTAMP '2020-01-01' AS t").toPandas().t.dtype == f"datetime64[{unit}]"
 
 
 def test_a_command_of_the_catalog_runs_once(spark):

@@ -1,7 +1,10 @@
 //! Each release of PySpark, as the thin client and in full, against the same programs.
+//!
+//! The older releases know only pandas 2. The newest is tried with both, and all other suites have pandas 3.
 
 use firesteel_tests::cluster::Cluster;
-use firesteel_tests::pyspark::{environment, file, library, printed, submit, with_workers};
+use firesteel_tests::pyspark::{PYTHON, WITH_PANDAS_2, environment, file, library, printed, submit};
+use firesteel_tests::pyspark::{with_workers, with_workers_of};
 use firesteel_tests::s3;
 use firesteel_tests::{Share, is_long, missing_tool, pytest, rounds};
 use std::path::PathBuf;
@@ -20,17 +23,18 @@ fn answers(name: &str, release: &str) -> String {
     all.split_inclusive('\n').filter(|line| !(line.starts_with("4.") && &line[..3] > release)).collect()
 }
 
-fn assert_served(package: &str, release: &str) {
+fn assert_served(python: &str, package: &str, release: &str) {
     let patches = patches(package, release);
     if patches.is_empty() {
         return missing_tool(&format!("{package} {release} (run scripts/get-pyspark.sh --all)"));
     }
-    let Some(cluster) = with_workers(Cluster::start(0, 1), 2) else { return };
+    let Some(cluster) = with_workers_of(python, Cluster::start(0, 1), 2) else { return };
+    let python = format!("--python={}", environment().join(python).display());
     let version = cluster.script("version.py", "import pyspark\nprint(pyspark.__version__)");
     for patch in patches {
         let run = |script: &PathBuf| {
             let directory = tempfile::tempdir_in(cluster.dir()).unwrap();
-            printed(submit(&cluster, &[], script).arg(directory.path()).env("PYTHONPATH", &patch))
+            printed(submit(&cluster, &[&python], script).arg(directory.path()).env("PYTHONPATH", &patch))
         };
         assert!(
             patch.ends_with(format!("{package}-{}", run(&version).trim())),
@@ -43,7 +47,7 @@ fn assert_served(package: &str, release: &str) {
         }
 
         let delta = library(if release == "3.5" { "delta-3" } else { "delta" });
-        let mut classic = submit(&cluster, &[], &pytest::runner());
+        let mut classic = submit(&cluster, &[&python], &pytest::runner());
         classic.env("PYTHONPATH", std::env::join_paths([patch, delta]).unwrap());
         // The newest release has half of the cases. The two oldest differ most from it, and share the other.
         let (cases, share) = match (package, release) {
@@ -61,7 +65,7 @@ fn assert_served(package: &str, release: &str) {
 #[test]
 fn thin_4_1_or_4_2() {
     for release in Share::half().take(["4.1", "4.2"]) {
-        assert_served("pyspark-client", release);
+        assert_served(WITH_PANDAS_2, "pyspark-client", release);
     }
 }
 
@@ -136,7 +140,7 @@ macro_rules! matrix {
     ($($test:ident: $package:literal $release:literal,)*) => {
         $(#[test]
         fn $test() {
-            assert_served($package, $release);
+            assert_served(WITH_PANDAS_2, $package, $release);
         })*
     };
 }
@@ -151,6 +155,6 @@ matrix! {
 #[test]
 fn full() {
     for release in rounds(vec!["4.3"], vec!["4.0", "4.1", "4.2", "4.3"]) {
-        assert_served("pyspark", release);
+        assert_served(if release == "4.3" { PYTHON } else { WITH_PANDAS_2 }, "pyspark", release);
     }
 }
