@@ -1,7 +1,7 @@
 //! What each release has stored opens, and its scripts run: `tests/pyspark/released`.
 
 use firesteel_tests::cluster::binary;
-use firesteel_tests::pyspark::installed;
+use firesteel_tests::pyspark::{WITH_PANDAS_2, installed};
 use firesteel_tests::{Share, not_tested, pytest};
 use std::path::Path;
 use std::process::Command;
@@ -16,7 +16,7 @@ fn with_private_srv() -> Command {
 
 /// `root` is the directory in which the release has written its data.
 fn assert_opens(release: &str, root: &str) {
-    let Some(python) = installed("bin/python") else { return };
+    let Some((python, older_python)) = installed("bin/python").zip(installed(WITH_PANDAS_2)) else { return };
     let submit = binary("submit");
     let mut probe = with_private_srv();
     probe.arg("ls").args([&submit, &python, Path::new(env!("CARGO_MANIFEST_DIR"))]);
@@ -29,6 +29,7 @@ fn assert_opens(release: &str, root: &str) {
     command.arg(&submit).args(["--master=local[2]", "--python"]).arg(python);
     command.arg(format!("--conf=spark.sql.warehouse.dir={root}/shop/warehouse")).arg(pytest::runner());
     command.env("RELEASED_ROOT", root).env("RELEASED_PROGRAMS", submit.parent().unwrap());
+    command.env("RELEASED_PYTHON_3_14", older_python);
     command.env("HOME", home.path()).env("TZ", "UTC").current_dir(&home);
     pytest::assert_passes(&mut command, &format!("released/test_{release}.py"), Share::ALL);
 }
@@ -51,4 +52,9 @@ fn data_and_scripts_of_6de757f() {
 #[test]
 fn data_and_scripts_of_71c85b1() {
     assert_opens("71c85b1", "/srv/firesteel-released");
+}
+
+#[test]
+fn data_and_scripts_of_4a5bb4b() {
+    assert_opens("4a5bb4b", "/srv/firesteel-released");
 }
