@@ -189,7 +189,7 @@ fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
 }
 
 fn submit(common: Common, mut submission: Submission, started: Instant) -> Result<Exit, Failure> {
-    shadow::check_place_of_flag(&submission)?;
+    shadow::check_place_of_flag(&mut submission)?;
     if preliminary_settings(&common, &submission).is_ok_and(|settings| settings.spec.runs_on_spark()) {
         submission.foreign.leave_to_spark(&mut submission.conf);
     }

@@ -275,22 +275,24 @@ fn has_ended_badly(events: &[Event], name: &str) -> bool {
         && !own().any(|event| matches!(event, Event::Ended { exit_code: 0, .. }))
 }
 
-/// Behind the script the flag would be the script's own, and the job would write to production.
-pub fn check_place_of_flag(submission: &Submission) -> Result<(), Failure> {
+/// Behind the script the flag would be the script's own, and the job would write to production. A `--` before it
+/// says that this is meant, and is not passed on.
+pub fn check_place_of_flag(submission: &mut Submission) -> Result<(), Failure> {
     let is_flag =
         |word: &OsString| word.to_str().is_some_and(|word| word.split('=').next() == Some("--shadow"));
-    if submission.shadow.directory.is_some() || !submission.words.iter().skip(1).any(is_flag) {
+    let Some(flag) = submission.words.iter().position(is_flag) else { return Ok(()) };
+
+    if let Some(separator) = submission.words[..flag].iter().position(|word| word == "--") {
+        submission.words.remove(separator);
         return Ok(());
     }
-
-    let mistake = "--shadow stands behind the script, so this is no shadow run";
-    if submission.is_one_command {
-        return Err(Failure::usage(mistake).hint(
-            "write firesteel run --shadow DIR job.py; for a script's own flag of this name, use submit",
-        ));
+    // A container's driver gets arguments that were checked when they were submitted.
+    if submission.shadow.directory.is_some() || submission.container.is_some() {
+        return Ok(());
     }
-    exit::warn(mistake, "flags of submit stand before the script");
-    Ok(())
+    Err(Failure::usage("--shadow stands behind the script, so this would be no shadow run").hint(
+        "write --shadow DIR before the script; job.py -- --shadow passes the flag to the script itself",
+    ))
 }
 
 fn check_enforceable(application: &Application, cluster_mode: Option<DeployMode>) -> Result<(), Failure> {

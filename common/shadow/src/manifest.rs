@@ -26,6 +26,10 @@ pub enum Event {
         source_line: String,
         time_ms: u64,
     },
+    /// The first rows for an output are planned. A column without a `Varies` after it is the same in every run.
+    Planned {
+        location: String,
+    },
     /// A column of an output that another run would fill differently.
     Varies {
         location: String,
@@ -85,8 +89,30 @@ pub enum Variation {
     ElementOrder,
     /// A value that depends on such an order.
     RowOrder,
+    /// A value that depends on random numbers without a seed.
     Random,
+    /// A value that depends on the time of the run.
     Clock,
+    /// Nothing but `rand()` or `uuid()`.
+    OnlyRandom,
+    /// Nothing but the time of the run.
+    OnlyClock,
+}
+
+impl Variation {
+    /// The variation of a value that is computed from this one, or that may also be something else.
+    pub fn derived(self) -> Self {
+        match self {
+            Self::OnlyRandom => Self::Random,
+            Self::OnlyClock => Self::Clock,
+            other => other,
+        }
+    }
+
+    /// The variation of a column that has the rows of two others.
+    pub fn of_union(one: Option<Self>, other: Option<Self>) -> Option<Self> {
+        if one == other { one } else { one.map(Self::derived).max(other.map(Self::derived)) }
+    }
 }
 
 impl Event {

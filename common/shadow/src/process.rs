@@ -43,6 +43,7 @@ struct Known {
     outputs: BTreeMap<String, Output>,
     /// Of all runs, by location and column.
     variations: BTreeMap<(String, String), Variation>,
+    planned: BTreeSet<String>,
     written_in_run: BTreeSet<String>,
     /// What this run has noted. A stream would repeat it with each batch.
     noted: BTreeSet<String>,
@@ -54,10 +55,14 @@ impl Known {
             Event::Started { .. } => self.written_in_run.clear(),
             Event::Wrote { output, .. } => {
                 // The job may have changed since an earlier run.
-                if self.written_in_run.insert(output.location.clone()) {
+                if self.written_in_run.insert(output.location.clone()) && !output.is_append {
+                    self.planned.remove(&output.location);
                     self.variations.retain(|(location, _), _| *location != output.location);
                 }
                 self.outputs.insert(output.location.clone(), output.clone());
+            }
+            Event::Planned { location } => {
+                self.planned.insert(location.clone());
             }
             Event::Varies { location, column, variation, .. } => {
                 self.variations.insert((location.clone(), column.clone()), *variation);
@@ -197,6 +202,26 @@ impl Shadow {
         let known = self.known();
         let named = known.variations.iter().filter(|((_, name), _)| name == column);
         named.map(|((location, _), variation)| (location.clone(), *variation)).collect()
+    }
+
+    /// Notes how the columns of rows that are written to `location` vary, together with the rows that it has.
+    pub fn note_variations(
+        &self,
+        location: &str,
+        columns: impl IntoIterator<Item = (String, Option<Variation>)>,
+    ) -> Result<(), ShadowError> {
+        let has_rows = self.known().planned.contains(location);
+        if !has_rows {
+            self.note(&Event::Planned { location: location.to_owned() })?;
+        }
+
+        for (position, (column, new)) in columns.into_iter().enumerate() {
+            let earlier = self.known().variations.get(&(location.to_owned(), column.clone())).copied();
+            if let Some(variation) = if has_rows { Variation::of_union(earlier, new) } else { new } {
+                self.note(&Event::Varies { location: location.to_owned(), column, position, variation })?;
+            }
+        }
+        Ok(())
     }
 
     /// What the runs have changed in the catalog with this file name.

@@ -101,7 +101,13 @@ def test_very_many_copies_of_a_row_are_counted(compare):
         ("array(double('NaN'), -0D, 0.3D)", "array(double('NaN'), 1e-15D, 0.1D + 0.2D)", "same"),
         ("1F", "1.0000001F", "same"),
         ("""parse_json('{"a": 1, "b": 2}')""", """parse_json('{"b": 2, "a": 1}')""", "same"),
+        ("4000000001D", "4000000001.000001D", "same"),
+        ("1e17D", "1.00000000000001e17D", "same"),
         ("1D", "1.00000001D", "different"),
+        ("4000000001D", "4000000004D", "different"),
+        ("array(-9007199254740990D)", "array(-9007199254740991D)", "different"),
+        ("16000001F", "16000002F", "different"),
+        ("123456789.01D", "123456789.02D", "different"),
         ("double('NaN')", "1D", "different"),
         ("double('Infinity')", "1e308D", "different"),
         ("array(1D)", "array(1D, NULL)", "different"),
@@ -124,6 +130,39 @@ def test_the_tolerance_is_the_users(compare):
     b = f"SELECT x * (1 + 1e-5) AS x, y * (1 - 1e-5) AS y FROM ({a})"
     assert compare(a, b, tolerance=Tolerance(1e-4, 0)).rows.within_tolerance == 499
     assert compare("SELECT 0.3D AS x", "SELECT 0.1D + 0.2D AS x", tolerance=Tolerance(0, 0)).verdict == "different"
+
+
+@pytest.mark.parametrize(
+    ("variation", "a", "b", "verdict"),
+    [
+        ("only_clock", "now()", "now() - INTERVAL 3 HOURS", "same"),
+        ("only_clock", "if(id = 1, NULL, now())", "now()", "different"),
+        ("only_clock", "now() - INTERVAL 1 YEAR", "now()", "incomplete"),
+        ("only_random", "rand()", "rand()", "same"),
+        ("only_random", "uuid()", "uuid()", "same"),
+        ("only_random", "rand() + 1", "rand()", "different"),
+        ("clock", "concat(id, ' at noon')", "concat(id, ' at noon')", "same"),
+        ("clock", "concat(id, ' at noon')", "concat(id * 100, ' at night')", "incomplete"),
+        ("random", "id + rand()", "id + rand()", "incomplete"),
+        ("element_order", "array(id, 7)", "array(7, id)", "same"),
+        ("element_order", "array(id, 7)", "array(8, id)", "different"),
+    ],
+)
+def test_a_column_that_varies_is_left_out_only_if_it_holds_nothing_else(compare, variation, a, b, verdict):
+    rows = "SELECT id, {} AS v FROM range(3)"
+    found = compare(rows.format(a), rows.format(b), variations={"v": variation})
+
+    assert found.verdict == verdict
+    assert ("pass --ignore v." in report.as_text(found)) == (verdict == "incomplete")
+    assert compare(rows.format(a), rows.format(b), variations={"v": variation}, ignore=["v"]).verdict == "same"
+
+
+def test_a_column_that_varies_hides_no_difference_of_another(compare):
+    rows = "SELECT id * {} AS id, id + rand() AS v FROM range(3)"
+    assert compare(rows.format(1), rows.format(2), variations={"v": "random"}).verdict == "different"
+    assert (
+        compare("SELECT rand() v", "SELECT rand() v FROM range(2)", variations={"v": "random"}).verdict == "different"
+    )
 
 
 def test_schemas_differ_and_the_rest_is_compared(compare):

@@ -20,6 +20,10 @@ def was_reached(listener):
     return True
 
 
+def verdicts_of(report):
+    return {output["name"].rpartition("/")[2]: output["verdict"] for output in report["outputs"]}
+
+
 def test_files_of_scripts_functions_and_subprocesses(team):
     for name in ("notes", "doomed"):
         (team.work / name).write_text("real\n")
@@ -109,11 +113,11 @@ def test_one_report_for_a_pipeline(team):
     team.shadow(second, name="second.py")
     team.command(*team.line("numbers(0, 1).write.parquet('never'); 1 / 0", "--shadow=../shadow", name="third.py"))
 
-    report = team.compare("--page=../report.html")
+    report = team.compare("--page=../report.html", "--ignore=text")
     assert [job["verdict"] for job in report["jobs"]] == ["different", "different", "failed"]
     outputs = {output["name"].rpartition("/")[2]: output["comparison"] for output in report["outputs"][:-1]}
     skipped = {name: [column["name"] for column in found["not_compared"]] for name, found in outputs.items()}
-    assert skipped == {"stamped": ["at", "token"], "filtered": [], "groups": ["last", "text"], "appended": []}
+    assert skipped == {"stamped": ["at", "token"], "filtered": [], "groups": ["text", "last"], "appended": []}
     assert [output["verdict"] for output in report["outputs"]] == [
         "same",
         "different",
@@ -158,9 +162,51 @@ numbers(0, 2).write.parquet("old")""")
     (team.home / "number").write_text("2")
     team.run(job)
 
-    verdicts = {output["name"].rpartition("/")[2]: output["verdict"] for output in team.compare()["outputs"]}
-    assert verdicts == {
-        **dict.fromkeys(["linked", "renamed", "merged"], "same"),
+    report = team.compare()
+    undecided = [file["path"].rpartition("/")[2] for file in report["other_files"] if file["is_undecided"]]
+    assert undecided == ["model", "metrics.json"]
+    assert verdicts_of(report) == {
+        "linked": "same",
+        # A MERGE mixes the clock with the times that the table had.
+        **dict.fromkeys(["merged", "renamed"], "incomplete"),
         **dict.fromkeys(["chosen", "empty", "months", "moved", "report.json"], "different"),
         "old": "not compared",
+    }
+
+
+def test_a_change_of_any_one_column_is_seen(team):
+    job = """
+        columns = {
+            "amount": ("id * 1.5D", "id * 150D"),
+            "large_id": ("4000000001D + id * 10", "4000000004D + id * 10"),
+            "payload": ("to_json(struct(id, now() AS at))", "to_json(struct(id * 100 AS id, now() AS at))"),
+            "nested": ("struct(id, now() AS at)", "struct(id * 100 AS id, now() AS at)"),
+            "age": ("unix_timestamp() - id", "unix_timestamp() - id * 1000"),
+            "stamp": ("date_format(now(), 'yyyy')", "date_format(now(), 'yy')"),
+            "jitter": ("id + rand()", "id * 100 + rand()"),
+            "token": ("uuid()", "upper(uuid())"),
+            "loaded": ("now()", "now() + INTERVAL 1 HOUR"),
+            "filled": ("if(id = 0, now(), TIMESTAMP '2020-01-01')", "if(id = 0, now(), TIMESTAMP '2021-01-01')"),
+        }
+        is_changed = os.path.exists("../changed")
+        for name, forms in columns.items():
+            spark.range(3).selectExpr("id", f"{forms[is_changed]} AS v").write.mode("overwrite").parquet(name)
+
+        sql("CREATE OR REPLACE TABLE twice (id long, at timestamp) USING delta")
+        sql(f"INSERT INTO twice SELECT 1, TIMESTAMP '202{int(is_changed)}-01-01'")
+        sql("INSERT INTO twice SELECT 2, now()")
+        sql("CREATE OR REPLACE TABLE unchanged (id long, at timestamp, token string) USING delta")
+        for number in (1, 2):
+            sql(f"INSERT INTO unchanged SELECT {number}, now(), uuid()")
+    """
+    (team.home / "changed").touch()
+    team.shadow(job)
+    (team.home / "changed").unlink()
+    team.run(job)
+
+    assert verdicts_of(team.compare()) == {
+        **dict.fromkeys(["amount", "large_id"], "different"),
+        **dict.fromkeys(["payload", "nested", "age", "stamp", "jitter", "token", "loaded", "filled"], "incomplete"),
+        "twice": "incomplete",
+        "unchanged": "same",
     }

@@ -60,9 +60,12 @@ class Manifest:
         )
 
     def variations_in(self, run: Run | None) -> dict[str, str]:
-        """For a table that a job has moved to its place: what is known of the tables that it has written."""
+        """For a table that a job has moved to its place: what is known of the tables that it has written.
+
+        Only the names connect the two, which is too little to leave a column out.
+        """
         own = [output for output in self.outputs.values() if output.run is run]
-        named = {name: how for output in own for name, how in output.variations.items()}
+        named = {name: how.removeprefix("only_") for output in own for name, how in output.variations.items()}
         return {name: how for name, how in named.items() if len(own) == 1 or not name.startswith("_c")}
 
     def is_written(self, path: str) -> bool:

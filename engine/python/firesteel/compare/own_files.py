@@ -25,8 +25,14 @@ PART_FILE = re.compile(r"part-.*|.*[0-9a-f]{12}.*\.(parquet|orc|avro)")
 
 
 def is_data_file(path: str) -> bool:
-    name = os.path.basename(path)
-    return bool(DATA_FILE.fullmatch(name)) and not re.search(r"(?<![a-z])logs?(?![a-z])", name.lower())
+    return bool(DATA_FILE.fullmatch(os.path.basename(path)))
+
+
+def _is_log(path: str) -> bool:
+    """A table may have that word in its name too, as `audit_log.csv` does."""
+    directory, name = os.path.split(path.lower())
+    is_text = name.endswith(".txt") or not is_data_file(name)
+    return is_text and (os.path.basename(directory) == "logs" or bool(re.search(r"(?<![a-z])logs?(?![a-z])", name)))
 
 
 def model_directories(tables: Iterable[str]) -> set[str]:
@@ -55,6 +61,8 @@ def _paths(manifest: Manifest, disk: Path) -> Iterator[str]:
 def _is_table(path: str, own: str) -> bool:
     if os.path.isdir(own):
         return True
+    if _is_log(path):
+        return False
     if path.endswith(".json"):
         # `json.dump` with an indent writes a document, such as a job's metrics.
         with open(own, "rb") as file:
@@ -93,14 +101,17 @@ def compare(
     paths = [path for path in dict.fromkeys(_paths(manifest, disk)) if not options.skips(path)]
     models = model_directories([*paths, *(output.location for output in manifest.outputs.values())])
     outermost = [model for model in sorted(models) if not any(is_within(model, other) for other in models - {model})]
-    found.other_files += [OtherFile(model, "a saved model") for model in outermost]
+    found.other_files += [OtherFile(model, "a saved model", True) for model in outermost if not options.skips(model)]
 
     for path in (path for path in paths if not any(is_within(path, model) for model in models)):
         own = f"{disk}{path}"
         if _is_table(path, own):
             found.outputs.append(_compare_table(spark, manifest, path, own, exports, options))
+        elif _is_log(path):
+            found.other_files.append(OtherFile(path, "a log"))
         elif not os.path.isfile(path):
-            found.other_files.append(OtherFile(path, "no real file"))
+            is_temporary = os.path.basename(path).startswith("tmp") or os.path.dirname(path) == "/tmp"
+            found.other_files.append(OtherFile(path, "no real file", not is_temporary))
         else:
             is_same = os.access(path, os.R_OK) and filecmp.cmp(path, own, shallow=False)
-            found.other_files.append(OtherFile(path, "same bytes" if is_same else "other bytes"))
+            found.other_files.append(OtherFile(path, "same bytes" if is_same else "other bytes", not is_same))

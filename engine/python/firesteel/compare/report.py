@@ -129,6 +129,10 @@ def _table_sections(comparison: Comparison) -> list[Section]:
     sections += [_column_section(column, comparison.rows.key) for column in comparison.rows.columns]
     for side, unmatched in [("A", comparison.rows.only_in_a), ("B", comparison.rows.only_in_b)]:
         sections += [_unmatched_section(unmatched, side)] if unmatched.examples else []
+    if comparison.undecided:
+        names = ",".join(column.name for column in comparison.undecided)
+        way_out = f"All else is the same. Check these values yourself, and then pass --ignore {names}."
+        sections.append(Section("Not decided", [*[f"{c.name}: {c.reason}." for c in comparison.undecided], way_out]))
     if comparison.not_compared:
         sections.append(Section("Not compared", [f"{c.name}: {c.reason}." for c in comparison.not_compared]))
     return sections
@@ -186,9 +190,12 @@ def _shadow_sections(found: ShadowResult) -> list[Section]:
             sections += [Section(title, sentences), *details]
 
     if found.other_files:
-        files = [[file.path, file.state] for file in found.other_files[:MAX_OTHER_FILES_SHOWN]]
+        undecided_first = sorted(found.other_files, key=lambda file: not file.is_undecided)
+        files = [[file.path, file.state] for file in undecided_first[:MAX_OTHER_FILES_SHOWN]]
         more = len(found.other_files) - len(files)
-        sentences = [f"And {more:,} more."] * (more > 0) + ["They are no tables, and do not count for the verdict."]
+        sentences = [f"And {more:,} more."] * (more > 0)
+        if undecided_first[0].is_undecided:
+            sentences.append("Only their bytes are compared. Check the others yourself, and name them with --skip.")
         sections.append(
             Section("Other files that the jobs have written", sentences, [["file", "beside the real one"], *files])
         )

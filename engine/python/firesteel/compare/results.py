@@ -9,7 +9,7 @@ NO_REAL_OUTPUT = "there is no real one; has Spark run this job?"
 
 @dataclass(frozen=True)
 class Tolerance:
-    """Two floats are equal if `|a - b| <= atol + rtol * max(|a|, |b|)`."""
+    """Two floats are equal if `|a - b| <= atol + rtol * max(|a|, |b|)`. The default `rtol` is only for rounding errors."""
 
     rtol: float = 1e-9
     atol: float = 1e-12
@@ -76,9 +76,13 @@ class Comparison:
     rows: RowDifferences
     # What else a reader has to know.
     notes: list[str] = field(default_factory=list)
+    # The rows differ only in these columns, which would differ between any two runs.
+    undecided: list[SkippedColumn] = field(default_factory=list)
 
     @property
     def verdict(self) -> str:
+        if self.undecided:
+            return "incomplete"
         unequal = self.rows.changed + self.rows.only_in_a.rows + self.rows.only_in_b.rows
         return "different" if self.schema or unequal else "same"
 
@@ -111,13 +115,15 @@ class JobResult:
 class OtherFile:
     path: str
     state: str
+    # Whether it may be a result of the job that is not the real one.
+    is_undecided: bool = False
 
 
 @dataclass
 class ShadowResult:
     jobs: list[JobResult] = field(default_factory=list)
     outputs: list[OutputResult] = field(default_factory=list)
-    # They are no tables, and do not count for the verdict.
+    # They are no tables, so only their bytes are compared.
     other_files: list[OtherFile] = field(default_factory=list)
 
     @property
@@ -126,4 +132,4 @@ class ShadowResult:
         if "different" in verdicts:
             return "different"
         is_whole = verdicts == {"same"} and all(job.verdict in ("same", "no output") for job in self.jobs)
-        return "same" if is_whole else "incomplete"
+        return "same" if is_whole and not any(file.is_undecided for file in self.other_files) else "incomplete"

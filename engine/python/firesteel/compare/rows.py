@@ -16,7 +16,7 @@ from pyspark.sql import functions as F
 from pyspark.sql.types import ArrayType, DataType, StructType
 
 from firesteel.compare.results import ChangedColumn, ChangedValue, RowDifferences, Tolerance, UnmatchedRows
-from firesteel.compare.values import all_of, as_text, grid_cell, has_floats, is_close
+from firesteel.compare.values import all_of, as_text, grid_cell, has_floats, is_close, is_exact
 
 EXAMPLES = 3
 # Each column's examples take a query.
@@ -151,7 +151,10 @@ class RowComparison:
         cells = [grid_cell(F.col(c.alias), c.data_type, self._tolerance, *GRIDS[0]) for c in self._columns]
         rows = leftover.frame.withColumns(dict(zip(names, cells, strict=True)))
 
-        are_close = [is_close(F.min(c.alias), F.max(c.alias), c.data_type, self._tolerance) for c in floats]
+        values = [(F.col(c.alias), c.data_type) for c in floats]
+        # Exact values have less tolerance among themselves than with others.
+        values += [(F.when(is_exact(value, data_type), value), data_type) for value, data_type in values]
+        are_close = [is_close(F.min(value), F.max(value), data_type, self._tolerance) for value, data_type in values]
         is_settled = (F.count_if("in_a") * 2 == F.count("*")) & all_of(are_close)
         unsettled = rows.groupBy(*names).agg(is_settled.alias("is_settled")).filter("NOT is_settled")
         unsettled = self._cached(unsettled.select(*[F.col(name).alias(f"other_{name}") for name in names]))

@@ -112,10 +112,11 @@ def _recorded(spark: SparkSession, output: Output) -> tuple[Table, Table]:
         raise CommandError(f"each message names its own topic; they are in {output.recording}")
 
     sent = spark.read.option("mergeSchema", "true").parquet(as_url(output.recording or ""))
-    real = spark.read.options(**output.options).load(format=output.format)
+    reader = spark.read.options(**output.options)
+    real = (reader.option("includeHeaders", "true") if output.kind == "topic" else reader).load(format=output.format)
     if output.kind == "topic":
         # The broker chooses the partition. Bytes are mostly text, and examples should show that.
-        names = [name for name in ("key", "value") if name in sent.columns]
+        names = [name for name in ("key", "value", "headers") if name in sent.columns]
         real, sent = (frame.select(*[F.col(name).cast("string") for name in names]) for frame in (real, sent))
     else:
         real, sent = _in_real_types(real, sent)
@@ -157,7 +158,9 @@ def _compare_output(
             find_floats([real, own])
         result.comparison = compare_opened(real, own, options.for_columns_of(real, own))
         result.reason = (
-            _doubt(spark, output, result.comparison) if output.is_append and result.comparison.verdict == "same" else ""
+            _doubt(spark, output, result.comparison)
+            if output.is_append and result.comparison.verdict != "different"
+            else ""
         )
         result.verdict = "not compared" if result.reason else result.comparison.verdict
     except FAILURES as error:
@@ -241,4 +244,4 @@ def _verdict(run: Run, outputs: list[OutputResult], changed_inputs: list[str]) -
         return "blocked"
     if run.exit_code != 0:
         return "failed"
-    return "not compared" if "not compared" in verdicts else "same" if verdicts else "no output"
+    return next((verdict for verdict in ("not compared", "incomplete", "same") if verdict in verdicts), "no output")

@@ -26,6 +26,8 @@ from firesteel.compare.results import Tolerance
 
 # A FLOAT has seven digits, so one step of rounding is more than the default tolerance.
 FLOAT_RTOL = 1e-6
+# A rounding error reaches the last of a double's 16 digits. A value with no more than these has none.
+EXACT_DIGITS = 12
 # Of an example. The report shows less, around the first difference.
 MAX_TEXT_CHARACTERS = 10_000
 
@@ -83,6 +85,17 @@ def _rtol(data_type: DataType, tolerance: Tolerance) -> float:
     return max(tolerance.rtol, FLOAT_RTOL) if isinstance(data_type, FloatType) and tolerance.rtol else tolerance.rtol
 
 
+def is_exact(value: Column, data_type: DataType) -> Column:
+    """Whether a float is free of rounding errors, as an id or an amount in cents is."""
+    x = F.abs(value.cast("double"))
+    is_whole = (x == F.rint(x)) & (x <= (2**24 if isinstance(data_type, FloatType) else 2**53))
+    if isinstance(data_type, FloatType):
+        return is_whole
+
+    scale = F.pow(10.0, EXACT_DIGITS - F.rint(F.log10(x) + 0.5))
+    return is_whole | F.when((x > 1e-9) & (x < 10.0**EXACT_DIGITS), F.rint(x * scale) / scale == x).otherwise(False)
+
+
 def is_close(a: Column, b: Column, data_type: DataType, tolerance: Tolerance) -> Column:
     """Never NULL. NaN is close only to NaN, and an infinity only to itself."""
     if not has_floats(data_type):
@@ -97,7 +110,10 @@ def is_close(a: Column, b: Column, data_type: DataType, tolerance: Tolerance) ->
         x = a.cast("double")
         y = b.cast("double")
         largest = F.greatest(F.abs(x), F.abs(y))
-        allowed = tolerance.atol + _rtol(data_type, tolerance) * largest
+        rtol = F.lit(_rtol(data_type, tolerance))
+        if tolerance.rtol == Tolerance().rtol:
+            rtol = F.when(is_exact(a, data_type) & is_exact(b, data_type), 0.0).otherwise(rtol)
+        allowed = tolerance.atol + rtol * largest
         near = (x == y) | ((largest < math.inf) & (F.abs(x - y) <= allowed))
     return F.when(a.isNull() | b.isNull(), a.isNull() & b.isNull()).otherwise(near)
 

@@ -6,7 +6,7 @@ use crate::context::StatementContext;
 use crate::extensions::lock;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::LogicalPlan;
-use firesteel_shadow::{Event, Output, OutputKind, Shadow, ShadowError, Variation};
+use firesteel_shadow::{Output, OutputKind, Shadow, ShadowError, Variation};
 use firesteel_sources::catalog::TableMetadata;
 use firesteel_sources::shadow::{condition_of, plain_location};
 use firesteel_spark_tree::{Condition, Options, SaveMode};
@@ -135,7 +135,8 @@ impl StatementContext<'_> {
                 LogicalPlan::TableScan(scan) => pinned.get(&(scan.table_name.to_string(), column.to_owned())),
                 _ => None,
             };
-            of_outputs.map(|(_, variation)| variation).chain(of_pinned.copied()).max()
+            let found = of_outputs.map(|(_, variation)| variation).chain(of_pinned.copied());
+            found.map(Some).reduce(Variation::of_union)?
         };
         variations::of_columns(plan, self.functions.now, &of_scan)
     }
@@ -163,16 +164,8 @@ impl StatementContext<'_> {
         let Some(location) = lock(&self.extensions.get::<Writing>().location).clone() else { return Ok(()) };
 
         let found = self.variations(shadow, &write.input);
-        for (position, (field, variation)) in write.target.schema().fields().iter().zip(found).enumerate() {
-            let Some(variation) = variation else { continue };
-            let event = Event::Varies {
-                location: location.clone(),
-                column: field.name().clone(),
-                position,
-                variation,
-            };
-            shadow.note(&event).map_err(unnoted)?;
-        }
-        Ok(())
+        let schema = write.target.schema();
+        let names = schema.fields().iter().map(|field| field.name().clone());
+        shadow.note_variations(&location, names.zip(found)).map_err(unnoted)
     }
 }

@@ -14,6 +14,9 @@ const QUARTER_HOUR_MICROS: i64 = 900 * MICROS_PER_SECOND;
 const ORDER_BLIND: [&str; 7] =
     ["sort_array", "array_sort", "size_of", "array_size", "array_contains", "array_max", "array_min"];
 
+/// Their result is one of their argument's values.
+const PICKING: [&str; 6] = ["min", "max", "first_value", "last_value", "first", "last"];
+
 const COMPARISONS: [Operator; 6] =
     [Operator::Lt, Operator::LtEq, Operator::Gt, Operator::GtEq, Operator::Eq, Operator::NotEq];
 
@@ -27,7 +30,17 @@ enum Origin {
     Varies(Variation),
 }
 
+impl Origin {
+    fn derived(self) -> Self {
+        match self {
+            Self::Varies(variation) => Self::Varies(variation.derived()),
+            Self::UnsortedSet => self,
+        }
+    }
+}
+
 const ELEMENT_ORDER: Origin = Origin::Varies(Variation::ElementOrder);
+const RANDOM: Origin = Origin::Varies(Variation::Random);
 const CLOCK: Origin = Origin::Varies(Variation::Clock);
 
 /// `now` is the statement's time, in microseconds.
@@ -40,13 +53,6 @@ pub fn of_columns(plan: &LogicalPlan, now: i64, of_scan: OfScan<'_>) -> Vec<Opti
             DataType::Map(..) => None,
             _ => Some(Variation::RowOrder),
         },
-        // An age in days is mostly the same within a day, and a struct has other values that should not go unseen.
-        CLOCK
-            if !(field.data_type().is_string()
-                || matches!(field.data_type(), DataType::Timestamp(..) | DataType::Int64)) =>
-        {
-            None
-        }
         Origin::Varies(variation) => Some(variation),
     };
     origins.into_iter().zip(plan.schema().fields()).map(variation).collect()
@@ -85,7 +91,13 @@ impl Lineage<'_> {
                     .collect();
             }
             LogicalPlan::Union(_) | LogicalPlan::SubqueryAlias(_) => {
-                let at = |index: usize| below.iter().filter_map(|origins| *origins.get(index)?).max();
+                let of_union = |one: Option<Origin>, other| match one == other {
+                    true => one,
+                    false => one.map(Origin::derived).max(other.map(Origin::derived)),
+                };
+                let at = |index: usize| {
+                    below.iter().filter_map(|origins| origins.get(index).copied()).reduce(of_union)?
+                };
                 return (0..fields.len()).map(at).collect();
             }
             LogicalPlan::Projection(_) | LogicalPlan::Aggregate(_) | LogicalPlan::Window(_) => {
@@ -102,17 +114,34 @@ impl Lineage<'_> {
     }
 
     fn of_expr(&self, expr: &Expr, known: &HashMap<String, Origin>) -> Option<Origin> {
+        match expr {
+            Expr::Alias(alias) => return self.of_expr(&alias.expr, known),
+            Expr::AggregateFunction(call)
+                if PICKING.contains(&call.func.name().trim_start_matches("spark_"))
+                    && let [value] = &call.params.args[..]
+                    && let Some(origin) = self.of_expr(value, known) =>
+            {
+                return Some(origin);
+            }
+            _ => {}
+        }
+
         let mut of_parts = None;
         let _ = expr.apply_children(|part| {
-            of_parts = of_parts.max(self.of_expr(part, known));
+            of_parts = of_parts.max(self.of_expr(part, known).map(Origin::derived));
             Ok(TreeNodeRecursion::Continue)
         });
 
         match expr {
             Expr::Column(column) => known.get(&column.name).copied(),
-            Expr::Literal(value, _) => self.is_now(value).then_some(CLOCK),
+            Expr::Literal(value, _) => self.is_now(value).then_some(Origin::Varies(Variation::OnlyClock)),
             Expr::ScalarFunction(call) => match (call.name().trim_start_matches("spark_"), of_parts) {
-                (name, _) if is_unseeded(name, &call.args) => Some(Origin::Varies(Variation::Random)),
+                (name @ ("rand_of" | "random_of" | "uuid_of"), _)
+                    if of_parts == Some(RANDOM) || is_unseeded(name, &call.args) =>
+                {
+                    Some(Origin::Varies(Variation::OnlyRandom))
+                }
+                (name, _) if is_unseeded(name, &call.args) => Some(RANDOM),
                 // `collect_list` where we keep the order of the rows, which need not be Spark's.
                 ("sorted_by_fields", _) => of_parts.max(Some(ELEMENT_ORDER)),
                 ("sort_array", Some(Origin::UnsortedSet)) => Some(ELEMENT_ORDER),
@@ -138,7 +167,8 @@ impl Lineage<'_> {
     /// The resolver has put the time in the place of `current_timestamp()`, `localtimestamp()` and `unix_timestamp()`.
     fn is_now(&self, value: &ScalarValue) -> bool {
         match value {
-            ScalarValue::TimestampMicrosecond(Some(micros), _) => {
+            ScalarValue::TimestampMicrosecond(Some(micros), Some(_)) => *micros == self.now,
+            ScalarValue::TimestampMicrosecond(Some(micros), None) => {
                 let offset = micros.saturating_sub(self.now);
                 offset % QUARTER_HOUR_MICROS == 0 && (offset / QUARTER_HOUR_MICROS).abs() < 96
             }
