@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 const LIMIT: Duration = Duration::from_secs(120);
 /// The least length of the outage, for a run by hand.
 const OUTAGE_SECONDS: &str = "FIRESTEEL_TEST_OUTAGE_SECONDS";
-/// Its write is under way from before the outage, and commits during it.
+/// Its task is under way from before the outage, and ends during it. The commit waits for a leader.
 const WRITER: &str = r#"
 import os, sys, time
 from pyspark.sql import SparkSession, functions as F
@@ -19,10 +19,11 @@ def held(value):
     open(name + ".begun", "w").close()
     while not os.path.exists(gate):
         time.sleep(0.05)
+    if value == 999:
+        open(name + ".computed", "w").close()
     return value
 frame = SparkSession.builder.getOrCreate().range(1000)
 frame.select(F.udf(held, "long")("id").alias("n")).write.mode("append").parquet(name)
-open(name + ".written", "w").close()
 "#;
 
 #[test]
@@ -65,11 +66,12 @@ fn work_goes_on_without_masters_and_counts_once() {
     cluster.masters.iter_mut().for_each(|master| master.kill());
     drivers(&cluster, 0);
     std::fs::write(dir.join("go"), "").unwrap();
-    until_there("client.written");
-    until_there("cluster.written");
+    until_there("client.computed");
+    until_there("cluster.computed");
     kernel.begin("print(spark.table('t').count())");
     let least = std::env::var(OUTAGE_SECONDS).map_or(0, |seconds| seconds.parse().unwrap());
     std::thread::sleep(Duration::from_secs(least).saturating_sub(begun.elapsed()));
+    assert!(!dir.join("client/_SUCCESS").exists() && !dir.join("cluster/_SUCCESS").exists());
     (0..3).for_each(|master| cluster.start_master_again(master, &[]));
 
     drivers(&cluster, 1);

@@ -104,6 +104,7 @@ impl v1::drivers_server::Drivers for DriversService {
             executors.filter(|(_, executor)| !executor.is_live()).map(|(number, _)| *number).collect();
         Ok(Response::new(v1::TellResponse {
             ended,
+            has_ended: state.application(&id).is_none_or(|app| app.state.is_final()),
             synced_tables: crate::warehouse::synced_tables(&state, &id),
         }))
     }

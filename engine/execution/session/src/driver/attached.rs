@@ -99,6 +99,13 @@ impl Attached {
         })
     }
 
+    /// Whether the application may still commit. A driver that is cut off cannot tell an outage of the masters from its
+    /// own failure, after which a retry may write the same rows. So this waits until a leader answers.
+    pub(crate) async fn may_commit(&self) -> bool {
+        let Line::Master(link) = &self.line else { return true };
+        link.has_ended().await.is_ok_and(|has_ended| !has_ended)
+    }
+
     /// Changes what the driver wants of executors. The wish is said whole, so it keeps what was released until that has ended.
     pub fn wish(&self, change: impl FnOnce(&mut ExecutorWish)) {
         let Line::Master(link) = &self.line else { return };

@@ -66,6 +66,7 @@ pub struct ClusterBackend {
     pub(super) reader: OutputReader,
     pub(super) writes: Arc<Writes>,
     pub(super) is_local: bool,
+    pub(super) attached: Attached,
     registry: Arc<Registry>,
 }
 
@@ -106,6 +107,7 @@ impl ClusterBackend {
             board,
             view,
             is_local: attached.local().is_some(),
+            attached: attached.clone(),
             registry,
         };
         backend.follow_master();

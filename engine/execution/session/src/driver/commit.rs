@@ -1,9 +1,9 @@
 //! The driver's side of the commit protocol, around one run of a query.
 
+use crate::driver::attached::Attached;
 use crate::driver::cluster::ClusterBackend;
 use crate::driver::fleet::Executor;
 use crate::driver::prepare::Prepared;
-use crate::driver::progress::ProgressBoard;
 use crate::driver::writes::OpenWrite;
 use crate::error::RunError;
 use datafusion::execution::runtime_env::RuntimeEnv;
@@ -13,8 +13,9 @@ use std::sync::Arc;
 
 /// The write of one run; all steps do nothing for a query that only reads. Dropped before its commit, it is aborted in the background.
 pub(super) struct RunCommit<'a> {
-    board: &'a ProgressBoard,
+    attached: &'a Attached,
     directories: OpenWrite<'a>,
+    is_write: bool,
     change: Option<Arc<dyn CatalogChange>>,
     /// Of a format that commits by itself.
     committer: Option<(Arc<dyn Committer>, WriteRun, Cleanup)>,
@@ -38,7 +39,8 @@ impl<'a> RunCommit<'a> {
             Some((Arc::clone(protocol.committer()?), run.clone(), Cleanup::new(protocol, run, &runtime)))
         });
         let change = run.write.as_ref().and_then(|(protocol, _)| protocol.catalog_change().cloned());
-        let write = Self { board: &cluster.board, directories, change, committer, runtime };
+        let is_write = run.write.is_some();
+        let write = Self { attached: &cluster.attached, directories, is_write, change, committer, runtime };
         if let Some((committer, run, _)) = &write.committer
             && let Err(error) = committer.begin(run, &write.runtime).await
         {
@@ -50,11 +52,19 @@ impl<'a> RunCommit<'a> {
 
     /// Shows readers what the attempts behind these messages have written.
     pub async fn commit(self, job: u32, messages: &[CommitMessage]) -> Result<(), RunError> {
+        if self.is_write && !self.attached.may_commit().await {
+            self.abort().await;
+            return Err(RunError::Stopped(
+                "the application has ended, so its write was not committed".to_owned(),
+            ));
+        }
+
         let mut committed = self.directories.commit(messages, self.change.as_ref()).await;
         if let Some((committer, run, mut cleanup)) = self.committer {
             cleanup.dismiss();
             let commit = committer.commit(&run, messages, &self.runtime);
-            committed = self.board.committing(job, &run.progress, commit).await.map_err(RunError::from);
+            committed =
+                self.attached.board.committing(job, &run.progress, commit).await.map_err(RunError::from);
         }
         // A commit that reports an error may have happened. So its error is none after which a query is run again.
         committed.map_err(|error| match error {

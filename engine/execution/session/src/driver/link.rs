@@ -201,6 +201,17 @@ impl Link {
         self.call(request, |mut client, request| async move { client.tell(request).await }).await
     }
 
+    /// Whether a leader counts the application as ended. It waits for one.
+    pub async fn has_ended(&self) -> Result<bool, LinkError> {
+        let request = v1::TellRequest {
+            application_id: self.application.to_string(),
+            token: self.token.expose().to_owned(),
+            ..Default::default()
+        };
+        let told = self.call(request, |mut client, request| async move { client.tell(request).await });
+        Ok(told.await?.has_ended)
+    }
+
     pub fn caller(self, user: ApplicationUser) -> Caller {
         let synced_tables = move || {
             let link = self.clone();
