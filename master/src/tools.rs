@@ -25,9 +25,12 @@ pub enum Tool {
         /// The masters' directory, whose key opens the backup
         #[arg(long, value_name = "DIR", env = "FIRESTEEL_SECURITY_DIR", hide_env_values = true)]
         security_dir: Option<PathBuf>,
-        /// Pause all schedules, and kill the applications that wait for their time
+        /// Pause all schedules, and kill the applications that wait for their time. This is the default
         #[arg(long)]
         paused: bool,
+        /// Let schedules and waiting applications run, even those that were cancelled after the backup
+        #[arg(long, conflicts_with = "paused")]
+        resume: bool,
     },
     /// Make the data directory of a master that shows event logs (started by submit history)
     #[command(hide = true)]
@@ -41,8 +44,8 @@ pub enum Tool {
 pub fn run(tool: Tool) -> Result<(), Box<dyn Error>> {
     match tool {
         Tool::Security(tool) => Ok(security_files::run(tool)?),
-        Tool::Restore { file, data_dir, security_dir, paused } => {
-            restore(&file, &data_dir, security_dir.as_deref(), paused)
+        Tool::Restore { file, data_dir, security_dir, paused: _, resume } => {
+            restore(&file, &data_dir, security_dir.as_deref(), !resume)
         }
         Tool::ImportEventLogs { data_dir, files } => {
             let runtime = tokio::runtime::Builder::new_current_thread().build()?;
@@ -84,7 +87,7 @@ fn restore(
         let heading = if is_paused {
             "these are stopped; `submit standing start NAME` starts a standing one, and the others have to be submitted again"
         } else {
-            "these will run, even if they were cancelled after the backup, unless you restore into an empty directory with --paused"
+            "these will run, even if they were cancelled after the backup"
         };
         let _ = writeln!(std::io::stdout(), "{heading}:");
     }

@@ -59,7 +59,8 @@ def assert_has_its_state(cluster):
 
 
 def test_the_backup_is_restored(secured):
-    secured.printed("firesteel-master", "restore", ROOT / "masters.backup", f"--data-dir={ROOT}/restored", MASTER_KEYS)
+    flags = ["--resume", f"--data-dir={ROOT}/restored", MASTER_KEYS]
+    secured.printed("firesteel-master", "restore", ROOT / "masters.backup", *flags)
     secured.start_master(MASTER_KEYS, directory="restored")
     assert_has_its_state(secured)
 

@@ -48,7 +48,7 @@ fn three_masters_come_back_with_their_queues_schedules_and_syncs() {
     }
     let restore = |file: &Path, has_key: bool| {
         let mut command = Command::new(binary("firesteel-master"));
-        command.arg("restore").arg(file).arg("--data-dir").arg(cluster.master_dir(0));
+        command.args(["restore", "--resume"]).arg(file).arg("--data-dir").arg(cluster.master_dir(0));
         if has_key {
             cluster.equip(&mut command, "master");
         }
@@ -68,7 +68,7 @@ fn three_masters_come_back_with_their_queues_schedules_and_syncs() {
         Run::of(command.output().unwrap()).stdout
     };
     for (said, heading) in
-        [(said("running", &[]), "will run"), (said("paused", &["--paused"]), "are stopped")]
+        [(said("running", &["--resume"]), "will run"), (said("paused", &[]), "are stopped")]
     {
         assert!(
             [heading, r#""yearly" of"#, r#""later" of"#, "repeat each ALTER SYNC", "idempotency keys"]
