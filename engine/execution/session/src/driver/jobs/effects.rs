@@ -1,7 +1,6 @@
 //! What others may see of an attempt that does not count. That decides whether it may run twice without having failed.
 
 use arrow::datatypes::DataType;
-use datafusion::physical_plan::execution_plan::CardinalityEffect;
 use datafusion::physical_plan::{ExecutionPlan, displayable};
 use datafusion_distributed::NetworkBoundaryExt;
 use firesteel_operators::USER_CODE;
@@ -14,7 +13,7 @@ const RDD_STAGE: &str = "rdd_stage";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Effects {
     None,
-    /// A function of whole partitions or groups may write somewhere, too. No copy runs beside it, but it is interrupted for others who
+    /// A user's function may write somewhere, too. No copy runs beside it, but it is interrupted for others who
     /// wait, as YARN would: a notebook with a long `applyInPandas` must not keep a cluster.
     Possible,
     /// They are what the task is for. It is neither copied nor interrupted.
@@ -42,10 +41,5 @@ fn of_function(function: &dyn ExecutionPlan) -> Effects {
     let is_rdd =
         || displayable(function).one_line().to_string().starts_with(&format!("{USER_CODE}: {RDD_STAGE}("));
 
-    match function.cardinality_effect() {
-        _ if is_foreach || is_rdd() => Effects::Intended,
-        // A function that answers each row is taken to do no more than that.
-        CardinalityEffect::Equal => Effects::None,
-        _ => Effects::Possible,
-    }
+    if is_foreach || is_rdd() { Effects::Intended } else { Effects::Possible }
 }
