@@ -210,11 +210,6 @@ def test_settings_of_an_embedded_metastore(spark, key, value):
     assert rows(spark, "FROM of_a_fixture") == [(1,)]
 
 
-def test_a_column_that_was_replaced_is_the_new_one(spark):
-    df = days(spark, 1)
-    assert df.withColumn("id", df.id + 1).select(df.id).collect() == [(11,)]
-
-
 def test_avro_without_a_schema(spark):
     assert rows(spark, "SELECT hex(to_avro(1))") == [("02",)]
 

@@ -91,7 +91,6 @@ fn what_an_earlier_release_ran_runs_with_a_warning() {
         "there is no table absent to replace",
         "although it has the property EXTERNAL",
         "javax.jdo.option.ConnectionURL is ignored",
-        "`id` of an earlier DataFrame has been replaced",
         "to_avro has no schema",
         "CASCADE drops the tables of lake.db.nested, which Spark refuses",
         "lacks the field `b`, which becomes NULL",

@@ -79,11 +79,7 @@ impl Resolver<'_> {
         if names.scope.has_frame(plan_id) {
             let found = names.scope.find_of_frame(plan_id, parts, names.with_dropped, self.session)?;
             if found.is_none() && names.scope.has_replaced(plan_id, parts, self.session) {
-                self.catalog.notify(format!(
-                    "`{0}` of an earlier DataFrame has been replaced, so the new `{0}` is taken; Spark would refuse that. \
-                     Write col(\"{0}\") for the new one",
-                    parts.join(".")
-                ));
+                return Err(replaced_column(&parts.join(".")));
             }
             return Ok(as_written(found, parts));
         }
@@ -265,6 +261,14 @@ fn of_outer(found: Found) -> Option<(Value, usize)> {
     let value = Value::named(functions::Typed { expr, ..column.typed() }, &column.name);
     let name = [&column.qualifiers[..], std::slice::from_ref(&column.name)].concat().join(".");
     Some((Value { text: format!("outer({name})"), metadata: column.metadata.clone(), ..value }, used))
+}
+
+fn replaced_column(name: &str) -> Fault {
+    let message = format!(
+        "the column \"{name}\" of an earlier DataFrame has since been replaced by another of that name; \
+         write col(\"{name}\") for the new one, or give the new one another name"
+    );
+    Fault::new("MISSING_ATTRIBUTES.RESOLVED_ATTRIBUTE_APPEAR_IN_OPERATION", "XX000", message)
 }
 
 fn foreign(name: &str) -> Fault {
