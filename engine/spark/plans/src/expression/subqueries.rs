@@ -235,7 +235,8 @@ fn has_no_row(plan: &LogicalPlan) -> bool {
 
     match plan {
         LogicalPlan::Filter(filter) => {
-            split_conjunction(&filter.predicate).into_iter().any(is_never_true) || has_no_row(&filter.input)
+            let never = |condition: &Expr| is_never_true(&with_constant_columns(condition, &filter.input));
+            split_conjunction(&filter.predicate).into_iter().any(never) || has_no_row(&filter.input)
         }
         LogicalPlan::Limit(limit) => {
             limit.fetch.as_deref().and_then(constant) == Some(0_i64.into()) || has_no_row(&limit.input)
@@ -250,6 +251,28 @@ fn has_no_row(plan: &LogicalPlan) -> bool {
         | LogicalPlan::Distinct(_)
         | LogicalPlan::Union(_) => plan.inputs().into_iter().all(has_no_row),
         _ => false,
+    }
+}
+
+/// The expression with the definition of each column that projections of `input` have made, so that constants show.
+fn with_constant_columns(expr: &Expr, input: &LogicalPlan) -> Expr {
+    match input {
+        LogicalPlan::Projection(projection) => {
+            let inlined = expr.clone().transform_up(|part| {
+                let index =
+                    part.try_as_col().and_then(|column| projection.schema.maybe_index_of_column(column));
+                let definition = index.map(|index| projection.expr[index].clone().unalias());
+                // Inlining any other would double the expression with each step.
+                let is_small = |own: &Expr| own.try_as_col().is_some() || !own.any_column_refs();
+                Ok(definition.filter(is_small).map_or(Transformed::no(part), Transformed::yes))
+            });
+            inlined.map_or_else(
+                |_| expr.clone(),
+                |inlined| with_constant_columns(&inlined.data, &projection.input),
+            )
+        }
+        LogicalPlan::Filter(filter) => with_constant_columns(expr, &filter.input),
+        _ => expr.clone(),
     }
 }
 
