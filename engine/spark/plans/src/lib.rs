@@ -38,7 +38,8 @@ pub use size::{DATABASE_SCAN, is_small, runs_in_order, small_bytes};
 pub use sql_objects::{Evaluation, ResolveBody, SqlFunction, SqlObjects, Variable, evaluation};
 pub use stream::{
     BatchTimes, Clock, EventTimeWatermark, MetricsId, MicroBatchScan, StateInput, StateNotes, StateOutput,
-    Stream, StreamContext, filtered_event_times, scan_of, watermark_filters, with_python_below_watermarks,
+    Stream, StreamContext, filtered_event_times, have_same_filters, indirectly_filtered_event_times, scan_of,
+    watermark_filters, with_python_below_watermarks,
 };
 
 /// The metadata of a column that a statement has added for its own work. `hash(*)` and `struct(*)` leave it out.

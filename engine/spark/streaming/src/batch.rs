@@ -12,7 +12,7 @@ use datafusion::functions_aggregate::expr_fn::{avg, max, min};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, col, union};
 use firesteel_spark_plans::{
     BatchTimes, Clock, MetricsId, Resolved, Rows, StateInput, StateOutput, StreamContext,
-    filtered_event_times, is_small, scan_of,
+    filtered_event_times, have_same_filters, indirectly_filtered_event_times, is_small, scan_of,
 };
 use firesteel_spark_session::batches::fit;
 use firesteel_spark_session::connector::{MicroBatch, SourceDefinition};
@@ -23,6 +23,7 @@ use firesteel_state::{Epoch, OutputMode, StatefulOperator, schema_of};
 use firesteel_stream::Batch;
 use firesteel_stream::metrics::Metrics;
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub struct BatchContext {
@@ -86,8 +87,12 @@ impl BatchContext {
         }
 
         batch.follow_filters(&output.plan()?)?;
-        for Watermark { all, filtered, delay_ms, metrics } in batch.watermarks.take() {
+        for Watermark { all, filtered, indirectly_filtered, delay_ms, metrics } in batch.watermarks.take() {
             let times = match self.batch {
+                Some(_) if let Some(times) = indirectly_filtered => {
+                    metrics.take(cx)?;
+                    event_times(cx, times, delay_ms)?
+                }
                 Some(_) if let Some(metrics) = metrics.take(cx)? => EventTimes::of(metrics, delay_ms),
                 Some(_) => event_times(cx, filtered.unwrap_or(all), delay_ms)?,
                 None => None,
@@ -172,6 +177,8 @@ struct Watermark {
     all: LogicalPlan,
     /// After the filters above it.
     filtered: Option<LogicalPlan>,
+    /// After further filters, of which the batch's tasks have not known.
+    indirectly_filtered: Option<LogicalPlan>,
     metrics: PendingMetrics,
     delay_ms: i64,
 }
@@ -186,6 +193,23 @@ impl ResolvingBatch<'_> {
                 Some(earlier) => union(earlier, times).map_err(failed)?,
                 None => times,
             });
+        }
+
+        let mut indirect = BTreeMap::new();
+        for (number, times) in indirectly_filtered_event_times(plan).map_err(failed)? {
+            let all = match indirect.remove(&number) {
+                Some(earlier) => union(earlier, times).map_err(failed)?,
+                None => times,
+            };
+            indirect.insert(number, all);
+        }
+        for (number, times) in indirect {
+            let Some(watermark) = watermarks.get_mut(number) else { continue };
+            if !have_same_filters(watermark.filtered.as_ref().unwrap_or(&watermark.all), &times)
+                .map_err(failed)?
+            {
+                watermark.indirectly_filtered = Some(times);
+            }
         }
         Ok(())
     }
@@ -217,7 +241,13 @@ impl StreamContext for ResolvingBatch<'_> {
         let id = metrics.id();
 
         let mut watermarks = self.watermarks.borrow_mut();
-        watermarks.push(Watermark { all: times, filtered: None, metrics, delay_ms });
+        watermarks.push(Watermark {
+            all: times,
+            filtered: None,
+            indirectly_filtered: None,
+            metrics,
+            delay_ms,
+        });
         (watermarks.len() - 1, id)
     }
 

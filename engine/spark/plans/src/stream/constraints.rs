@@ -3,6 +3,10 @@
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::logical_expr::{BinaryExpr, Expr, Operator, not};
 
+/// The functions through which Spark infers `IS NOT NULL`, by their names in a plan.
+const NULL_INTOLERANT: &str = "abs add cast character_length contains datediff divide ends_with length like lower \
+                               multiply negative remainder rlike starts_with substring subtract upper";
+
 /// Its conjuncts, also those of `NOT (a OR b)`, and `IS NOT NULL` of each column that they compare.
 pub(super) fn constraints(condition: &Expr) -> Vec<Expr> {
     let both = |left: &Expr, right: &Expr| [constraints(left), constraints(right)].concat();
@@ -23,6 +27,11 @@ pub(super) fn not_null(expr: &Expr) -> Vec<Expr> {
         Expr::Cast(cast) => not_null(&cast.expr),
         Expr::BinaryExpr(BinaryExpr { left, op, right }) if op.returns_null_on_null() => {
             [not_null(left), not_null(right)].concat()
+        }
+        Expr::ScalarFunction(call)
+            if NULL_INTOLERANT.split(' ').any(|name| name == call.name().trim_start_matches("spark_")) =>
+        {
+            call.args.iter().flat_map(not_null).collect()
         }
         _ => Vec::new(),
     }

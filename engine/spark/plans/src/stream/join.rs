@@ -3,6 +3,7 @@
 use super::checks::{check_input, refused, wrong_mode};
 use super::constraints::{across_keys, not_null};
 use super::operators::{distinct, event_time, types_of};
+use super::state_output::StateOutputMarker;
 use super::{StateInput, Stream, StreamContext, delay_ms};
 use crate::faults::Result;
 use crate::lower::has_subquery;
@@ -14,6 +15,7 @@ use datafusion::logical_expr::{
     BinaryExpr, Expr, ExprSchemable, JoinType, LogicalPlan, LogicalPlanBuilder, Operator, cast, lit,
 };
 use datafusion::optimizer::simplify_expressions::{ExprSimplifier, SimplifyContext};
+use firesteel_operators::PlansItself;
 use firesteel_spark_tree::JoinCondition;
 use firesteel_state::{Join, JoinSide, OutputMode};
 use std::collections::BTreeSet;
@@ -185,6 +187,7 @@ impl Resolver<'_> {
         let stored = |side: usize| -> Result<LogicalPlan> {
             project(inputs[side].clone(), ids[side].iter().map(|id| by_id(id)).collect())
         };
+        let equivalent = LogicalPlanBuilder::from(stored(0)?).join_on(stored(1)?, kind, filter)?.build()?;
         let schema = Arc::new(stored(0)?.schema().join(stored(1)?.schema())?);
         // Some of DataFusion's functions exist only until they are simplified.
         let simplifier =
@@ -212,7 +215,10 @@ impl Resolver<'_> {
         stream.lag_micros = stream.lag_micros.saturating_add(reach.into_iter().flatten().fold(0, i64::max));
         let [left, _] = sides;
         let scope = if kind == JoinType::LeftSemi { left.scope } else { both };
-        let plan = renamed(output.scan, ids.concat())?;
+        let mut plan = renamed(output.scan, ids.concat())?;
+        if stream.has_watermark {
+            plan = StateOutputMarker { equivalent }.above(plan)?;
+        }
         Ok(Rows { scope, stream: Some(stream), ..Rows::new(plan, Vec::new()) })
     }
 }

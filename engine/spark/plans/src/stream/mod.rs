@@ -9,6 +9,7 @@ mod join;
 mod operators;
 mod python;
 mod scan;
+mod state_output;
 mod time_range;
 mod watermark;
 
@@ -17,7 +18,8 @@ pub use operators::scan_of;
 pub use python::StateNotes;
 pub use scan::{MetricsId, MicroBatchScan};
 pub use watermark::{
-    EventTimeWatermark, filtered_event_times, watermark_filters, with_python_below_watermarks,
+    EventTimeWatermark, filtered_event_times, have_same_filters, indirectly_filtered_event_times,
+    watermark_filters, with_python_below_watermarks,
 };
 
 use crate::faults::{Fault, Result};

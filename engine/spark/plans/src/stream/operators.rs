@@ -2,6 +2,7 @@
 
 use super::checks::{check_input, refused, wrong_mode};
 use super::input::sort_keys;
+use super::state_output::StateOutputMarker;
 use super::{Clock, StateInput, Stream, StreamContext, delay_ms};
 use crate::expression::Value;
 use crate::faults::{Fault, Result};
@@ -13,6 +14,7 @@ use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::datasource::{MemTable, provider_as_source};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
+use firesteel_operators::PlansItself;
 use firesteel_spark_functions::{equality_key, is_session_window, observes_order};
 use firesteel_state::{Aggregate, Deduplicate, GlobalLimit, OutputMode, Retention, StatefulOperator};
 use std::collections::HashSet;
@@ -104,10 +106,15 @@ impl Resolver<'_> {
 
         let stream = rows.stream.unwrap_or_default();
         let clock = Clock::event_time_if(stream.has_watermark && mode != OutputMode::Complete);
+        let equivalent = input.plan.clone();
         let output = query.stateful(&operator, vec![input], clock, stream.lag_micros)?.scan;
         let results: Vec<String> = calls.iter().map(|_| new_id("aggregate")).collect();
         let ids = keys.iter().map(|(_, id)| (*id).clone()).chain(results.clone());
-        Ok((renamed(output, ids)?, results.iter().map(|id| by_id(id)).collect()))
+        let mut output = renamed(output, ids)?;
+        if stream.has_watermark {
+            output = StateOutputMarker { equivalent }.above(output)?;
+        }
+        Ok((output, results.iter().map(|id| by_id(id)).collect()))
     }
 
     /// The rows of this batch whose keys are new. Without `keys`, all columns are.

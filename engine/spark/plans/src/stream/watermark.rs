@@ -5,6 +5,7 @@
 
 use super::MetricsId;
 use super::constraints::constraints;
+use super::state_output::{across_operators, has_filtered_output};
 use crate::markers::without_marker;
 use datafusion::common::NullHandling;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
@@ -12,14 +13,17 @@ use datafusion::error::Result;
 use datafusion::functions_nested::expr_fn::array_length;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{EmptyRelation, Expr, Filter, LogicalPlan, LogicalPlanBuilder, Unnest, lit};
+use datafusion::optimizer::eliminate_outer_join::EliminateOuterJoin;
 use datafusion::optimizer::extract_equijoin_predicate::ExtractEquijoinPredicate;
 use datafusion::optimizer::filter_null_join_keys::FilterNullJoinKeys;
+use datafusion::optimizer::optimize_projections::OptimizeProjections;
 use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{Optimizer, OptimizerContext};
 use datafusion::physical_plan::ExecutionPlan;
-use firesteel_operators::{PlansItself, step_as};
+use firesteel_operators::{Numbering, PlansItself, UnreadSteps, step_as};
 use firesteel_spark_functions::own_arguments;
 use firesteel_spark_python::Work;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Marks the place of a `withWatermark` in a plan.
@@ -35,6 +39,10 @@ pub struct EventTimeWatermark {
 impl PlansItself for EventTimeWatermark {
     fn name(&self) -> &str {
         "EventTimeWatermark"
+    }
+
+    fn reads(&self) -> Vec<String> {
+        self.time.column_refs().into_iter().map(|column| column.name.clone()).collect()
     }
 
     fn lets_filter_pass(&self, column: &str) -> bool {
@@ -65,6 +73,47 @@ pub fn filtered_event_times(plan: &LogicalPlan) -> Result<Vec<(usize, LogicalPla
         Ok(TreeNodeRecursion::Continue)
     })?;
     Ok(found)
+}
+
+/// As [`filtered_event_times`], for filters that reach a watermark only across a stateful operator, or once
+/// random columns that nobody reads are pruned. Empty where the plan has neither.
+pub fn indirectly_filtered_event_times(plan: &LogicalPlan) -> Result<Vec<(usize, LogicalPlan)>> {
+    let is_random = |node: &LogicalPlan| match node {
+        LogicalPlan::Projection(projection) => projection.expr.iter().any(Expr::is_volatile),
+        _ => Numbering::of(node).is_some() || step_as::<Work>(node).is_some_and(|work| !work.is_pure),
+    };
+    let has_filtered_random = plan.exists(|node| match node {
+        LogicalPlan::Filter(filter) => filter.input.exists(|below| Ok(is_random(below))),
+        _ => Ok(false),
+    })?;
+    if !has_filtered_random && !has_filtered_output(plan)? {
+        return Ok(Vec::new());
+    }
+
+    let pruning = Optimizer::with_rules(vec![Arc::new(OptimizeProjections::new()), Arc::new(UnreadSteps)]);
+    filtered_event_times(&pruning.optimize(
+        across_operators(plan.clone())?,
+        &OptimizerContext::new(),
+        |_, _| {},
+    )?)
+}
+
+/// Whether two plans of the same event times drop the same rows.
+pub fn have_same_filters(one: &LogicalPlan, other: &LogicalPlan) -> Result<bool> {
+    let conditions = |plan: &LogicalPlan| {
+        let mut found = BTreeSet::new();
+        plan.apply(|node| {
+            let own = match node {
+                LogicalPlan::Filter(filter) => split_conjunction(&filter.predicate),
+                LogicalPlan::TableScan(scan) => scan.filters.iter().collect(),
+                _ => Vec::new(),
+            };
+            found.extend(own.into_iter().map(Expr::to_string));
+            Ok(TreeNodeRecursion::Continue)
+        })
+        .map(|_| found)
+    };
+    Ok(conditions(one)? == conditions(other)?)
 }
 
 /// The number of each watermark in a plan, with the condition of the filters above that take rows from it.
@@ -223,6 +272,7 @@ fn push_down_filters(plan: LogicalPlan) -> Result<LogicalPlan> {
 
     let optimizer = Optimizer::with_rules(vec![
         Arc::new(ExtractEquijoinPredicate::new()),
+        Arc::new(EliminateOuterJoin::new()),
         Arc::new(FilterNullJoinKeys::default()),
         Arc::new(PushDownFilter::new()),
     ]);
