@@ -20,11 +20,12 @@ from urllib.parse import urlencode, urlparse
 
 import pyspark
 from pyspark.errors import PySparkException
+from pyspark.sql.connect.client import core
 from pyspark.sql.connect.client.core import DefaultChannelBuilder, SparkConnectClient
 from pyspark.sql.connect.session import SparkSession
 from pyspark.version import __version__
 
-from firesteel import binding, classic, jvm, results, source_lines, streaming, system
+from firesteel import binding, classic, function_state, jvm, results, source_lines, streaming, system
 
 LIBRARIES: tuple[str, ...] = (os.path.dirname(pyspark.__file__) + os.sep, os.path.dirname(__file__) + os.sep)
 if "FIRESTEEL_DRIVER" in os.environ:
@@ -158,6 +159,7 @@ def install() -> None:
     SparkConnectClient.__init__ = _with_binder(SparkConnectClient.__init__)
     SparkConnectClient.close = _unless_finalizing(SparkConnectClient.close)
     binding.install()
+    function_state.install()
     results.install()
     streaming.install()
     jvm.install()
@@ -169,6 +171,9 @@ def install() -> None:
 def _with_binder(plain: Any) -> Any:
     @functools.wraps(plain)
     def __init__(self: Any, *args: Any, **kwargs: Any) -> None:
+        # gRPC counts deadlines from `time.time()`, which tests freeze. A driver's socket tells of its end by itself.
+        if _driver and hasattr(core, "RpcDeadlines") and kwargs.get("rpc_deadlines") is None:
+            kwargs["rpc_deadlines"] = core.RpcDeadlines.disabled()
         plain(self, *args, **kwargs)
         # A script that names a server was written for Spark Connect, where DataFrames are analysed when they run.
         if _driver and isinstance(self._builder, DefaultChannelBuilder) and self._builder.url.netloc == _driver.host:

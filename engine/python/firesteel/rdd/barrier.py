@@ -113,7 +113,7 @@ def _batches_of_map(frame: Any, function: Any, schema: Any, eval_type: int) -> t
     schema = session._parse_ddl(schema) if isinstance(schema, str) else schema
     of_conversions = ("spark.sql.execution.", "spark.sql.session.timeZone")
     settings = {key: value for key, value in session.conf.getAll.items() if key.startswith(of_conversions)}
-    call = Call("barrier", eval_type, dumps((function, schema)), {}, {}, frame.schema, schema, settings, {})
+    call = Call("barrier", eval_type, dumps((function, schema)), False, {}, {}, frame.schema, schema, settings, {})
 
     streams = RDD(session.sparkContext, frames.node_of(frame))
     return streams.mapPartitions(partial(_call_on_streams, call)), schema

@@ -25,6 +25,7 @@ class Call:
     name: str
     eval_type: int
     command: bytes
+    keeps_state: bool
     how: dict[str, Any]
     notes: dict[str, Any]
     sends: StructType
@@ -38,7 +39,8 @@ class Call:
         sends, makes = (_schema(definition[side]) for side in ("sends", "makes"))
         notes = json.loads(call["notes"] or "{}")
         around = DEFAULTS | environment["settings"], dict(parse_qsl(environment["properties"], keep_blank_values=True))
-        return cls(definition["name"], call["eval_type"], command, call["how"], notes, sends, makes, *around)
+        function = definition["name"], call["eval_type"], command, definition["keeps_state"]
+        return cls(*function, call["how"], notes, sends, makes, *around)
 
     def unpickled(self) -> Any:
         return pickle.loads(self.command)

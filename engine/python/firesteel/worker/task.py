@@ -7,6 +7,7 @@ import os
 import re
 import sys
 import traceback
+from dataclasses import dataclass
 from typing import Any
 
 import pyspark
@@ -25,9 +26,17 @@ LIBRARIES = (
 )
 
 
+@dataclass
+class Function:
+    call: Call
+    runner: Runner
+    # The last of the script's partitions that it has seen.
+    partition: int | None = None
+
+
 def serve(line: channel.Channel) -> None:
     surroundings.begin()
-    functions: dict[int, tuple[Call, Runner]] = {}
+    functions: dict[int, Function] = {}
     new: tuple[dict[str, Any], bytes] | None = None
     retries_all = False
     try:
@@ -44,9 +53,9 @@ def serve(line: channel.Channel) -> None:
                     del functions[key]
                 surroundings.prepare(new[0]["environment"])
                 call, new = Call.of(*new), None
-                functions[run["key"]] = call, _runner(call)
-            retries_all = "retries every failure" in functions[run["key"]][0].settings
-            _run(line, run, *functions[run["key"]])
+                functions[run["key"]] = Function(call, _runner(call))
+            retries_all = "retries every failure" in functions[run["key"]].call.settings
+            _run(line, run, functions[run["key"]])
             retries_all = False
             surroundings.flush()
             accumulators = sys.modules.get("firesteel.rdd.accumulators")
@@ -57,12 +66,17 @@ def serve(line: channel.Channel) -> None:
         line.send(channel.RAISED, json.dumps(raised).encode())
 
 
-def _run(line: channel.Channel, run: dict[str, Any], call: Call, runner: Runner) -> None:
+def _run(line: channel.Channel, run: dict[str, Any], function: Function) -> None:
+    call = function.call
     _enter(run, None, call.properties)
     for partition, batches in line.groups(run["is_round"]):
         if partition is not None:
             _enter(run, partition, call.properties)
-        runner(batches, line.send_batch)
+            # As in Spark, each partition begins with what the script has captured.
+            if call.keeps_state and function.partition not in (None, partition):
+                function.runner = _runner(call)
+            function.partition = partition
+        function.runner(batches, line.send_batch)
 
 
 def _runner(call: Call) -> Runner:

@@ -62,6 +62,7 @@ pub struct Exchange {
     updates: Option<Arc<AccumulatorUpdates>>,
     sends: Vec<usize>,
     keys: Vec<usize>,
+    row_number: Option<usize>,
     sent: SchemaRef,
     schema: SchemaRef,
     batch_rows: usize,
@@ -96,6 +97,7 @@ impl Exchange {
             updates: config.get_extension(),
             sends: places(&work.sends)?,
             keys: places(&work.keys)?,
+            row_number: work.row_number.as_ref().map(|id| input.index_of(id)).transpose()?,
             sent: Arc::new(Schema::new(sent.collect::<Vec<_>>())),
             schema,
             batch_rows: config.batch_size().min(wanted.unwrap_or(usize::MAX)),
@@ -190,14 +192,14 @@ impl Exchange {
         let mut frames = Frames::default();
         if worker.learns(self.function) {
             let evicted = worker.evict();
-            if self.work.flow == Flow::Batches && !self.work.is_pure {
+            if self.work.flow == Flow::Batches && (!self.work.is_pure || self.work.keeps_state()) {
                 worker.reserve_for(&self.stream);
             }
 
             let Work { call, environment, sends, makes, name, .. } = &*self.work;
             let definition = json!({
                 "key": self.function, "name": name, "call": call, "environment": environment, "sends": sends, "makes": makes,
-                "evicted": evicted,
+                "evicted": evicted, "keeps_state": self.work.keeps_state(),
             });
             frames.put(channel::DEFINE, definition.to_string().as_bytes());
             frames.put(channel::COMMAND, &self.work.command);
@@ -271,6 +273,9 @@ impl Exchange {
         while let Some(batch) = input.try_next().await? {
             let sent = self.arguments(&batch)?;
             let keys: Vec<ArrayRef> = self.keys.iter().map(|at| Arc::clone(batch.column(*at))).collect();
+            let numbers =
+                self.row_number.map(|at| batch.column(at)).filter(|numbers| numbers.null_count() > 0);
+            let are_real = numbers.map(|numbers| arrow::compute::is_not_null(numbers)).transpose()?;
             if self.work.flow != Flow::Groups {
                 lock(waiting).rows.push_back(batch);
             }
@@ -286,7 +291,16 @@ impl Exchange {
                         lock(waiting).keys.push_back(key.clone());
                         group = Some(key);
                     }
-                    frames.batch(&sent.slice(rows.start, rows.len()))?;
+                    let mut part = sent.slice(rows.start, rows.len());
+                    if let Some(are_real) = &are_real {
+                        part = arrow::compute::filter_record_batch(
+                            &part,
+                            &are_real.slice(rows.start, rows.len()),
+                        )?;
+                    }
+                    if part.num_rows() > 0 {
+                        frames.batch(&part)?;
+                    }
                 }
             }
             frames.send(to).await.map_err(|_| Stop::Gone)?;

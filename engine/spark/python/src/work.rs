@@ -15,6 +15,8 @@ use std::sync::Arc;
 
 /// A pickle with an accumulator names this function of `firesteel/rdd/accumulators.py`.
 const PYTHON_ACCUMULATOR: &[u8] = b"accumulator_in_function";
+/// `firesteel/function_state.py` puts this behind the pickle of a function that may remember rows.
+const KEEPS_STATE: &[u8] = b"firesteel.keeps_state";
 /// Java's serialization names each superclass of an object.
 const JVM_ACCUMULATOR: &[u8] = b"org.apache.spark.util.AccumulatorV2";
 
@@ -122,9 +124,16 @@ pub struct Work {
     pub is_nondeterministic: bool,
     /// Conditions on these columns stay above it, although it is pure.
     pub held_columns: Vec<String>,
+    /// A row with NULL in this column is not sent. It only makes sure that its partition gets a call.
+    pub row_number: Option<String>,
 }
 
 impl Work {
+    /// Whether it may remember rows, so that each of the script's partitions needs one copy of it to itself.
+    pub fn keeps_state(&self) -> bool {
+        self.is_nondeterministic || self.command.ends_with(KEEPS_STATE)
+    }
+
     pub(crate) fn made(&self) -> Vec<FieldRef> {
         let keys = self.keys.iter().filter(|_| self.flow == Flow::Groups);
         let field =

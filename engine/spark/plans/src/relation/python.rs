@@ -8,7 +8,11 @@ use crate::lower::{has, parts, replaced};
 use crate::resolve::Resolver;
 use crate::rows::{Dealing, Key, Layout, Rows};
 use crate::scope::{Column, by_id, new_id};
-use datafusion::logical_expr::{Expr, ExprSchemable};
+use arrow::array::{Int32Array, RecordBatch};
+use arrow::datatypes::FieldRef;
+use datafusion::common::ScalarValue;
+use datafusion::error::Result as EngineResult;
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Union, lit};
 use firesteel_operators::PlansItself;
 use firesteel_spark_functions::spark_type;
 use firesteel_spark_python::{self as python, Flow, Language, Meeting, Sorted, Work};
@@ -66,6 +70,21 @@ fn deal_partitions(rows: &mut Rows, partition: &str) -> Result<Meeting> {
     Ok(Meeting::By(vec![ticket]))
 }
 
+/// Adds a row of NULLs to each partition, because Spark also calls a function for those without rows.
+fn with_row_in_each_partition(plan: LogicalPlan, partition: &str, count: u32) -> EngineResult<LogicalPlan> {
+    let numbers = RecordBatch::try_from_iter([(
+        partition,
+        Arc::new(Int32Array::from_iter_values(0..count as i32)) as _,
+    )])?;
+    let column = |field: &FieldRef| {
+        let null = lit(ScalarValue::try_new_null(field.data_type())?);
+        Ok(if field.name() == partition { by_id(partition) } else { null }.alias(field.name()))
+    };
+    let columns = plan.schema().fields().iter().map(column).collect::<EngineResult<Vec<Expr>>>()?;
+    let padding = LogicalPlanBuilder::from(crate::scan_of(numbers)?).project(columns)?.build()?;
+    Union::try_new_with_loose_types(vec![Arc::new(plan), Arc::new(padding)]).map(LogicalPlan::Union)
+}
+
 impl Resolver<'_> {
     fn work(&self, function: &PythonFunction, call: serde_json::Value, flow: Flow) -> Result<Work> {
         let (language, call) = match &function.jvm {
@@ -101,6 +120,7 @@ impl Resolver<'_> {
             is_pure: false,
             is_nondeterministic: false,
             held_columns: Vec::new(),
+            row_number: None,
         })
     }
 
@@ -155,8 +175,17 @@ impl Resolver<'_> {
             }
 
             let is_dealt = matches!(rows.layout, Some(Layout { count: Some(2..), ref by, .. }) if !matches!(by, Dealing::Merged));
+            let is_large = !self.is_small(rows) && rows.takes_any_step();
+            let needs_partitions = is_large && work.keeps_state() && !rows.has_one_partition();
+            let scanned = match needs_partitions && rows.layout.is_none() && rows.order.is_empty() {
+                true => self.scan_partition(rows)?,
+                false => None,
+            };
             // `repartition(8)` of few rows says that the function is slow.
-            if is_dealt && self.is_small(rows) && self.outer.is_empty() {
+            let is_slow = is_dealt && self.is_small(rows);
+            if let Some((partition, _)) = scanned {
+                (work.keys, work.key_is_partition) = (key_columns(rows, &[partition])?, true);
+            } else if (is_slow || (needs_partitions && rows.layout.is_some())) && self.outer.is_empty() {
                 let partition = self.partition_id(rows)?;
                 let partition = self.id(rows, partition)?;
                 if rows.order.is_empty() {
@@ -170,11 +199,7 @@ impl Resolver<'_> {
                 // It may remember rows.
                 rows.fix_order(&self.session.conf)?;
                 work.order = sorted(&rows.order).collect();
-            } else if work.is_nondeterministic
-                && rows.has_one_partition()
-                && rows.takes_any_step()
-                && !self.is_small(rows)
-            {
+            } else if is_large && (rows.has_one_partition() || (needs_partitions && Self::is_sorted(rows))) {
                 // After `coalesce(1)` a counter in the function has to see all rows.
                 rows.fix_order(&self.session.conf)?;
                 work.order = sorted(&rows.order).collect();
@@ -346,7 +371,14 @@ impl Resolver<'_> {
         };
         if let Some(keys) = keys.as_deref().filter(|keys| !keys.is_empty()) {
             // Rows that tie stay as they came.
-            order.push(Key::ascending(rows.number()?));
+            let number = rows.number()?;
+            // A source's count is only an upper bound of the partitions that it has listed.
+            let pads = rows.takes_any_step() && function.eval_type != PythonFunction::SOURCE_READ;
+            if pads && let Some(Layout { count: Some(count), .. }) = &layout {
+                rows.step(|plan| with_row_in_each_partition(plan, &keys[0], *count))?;
+                work.row_number = Some(number.clone());
+            }
+            order.push(Key::ascending(number));
             order.retain(|key| !keys.contains(&key.id));
             order.splice(..0, ascending(keys));
             work.keys = key_columns(&rows, keys)?;

@@ -1,0 +1,135 @@
+"""Tells the driver which functions may remember something from one row to the next.
+
+Spark gives each partition a copy of what a function has captured, and all of its rows to that copy. That costs a shuffle
+here, so only such functions get it. A mistake in the other direction costs no more than that shuffle.
+"""
+
+from __future__ import annotations
+
+import collections
+import dis
+import functools
+import random
+import sys
+from collections.abc import Iterator
+from types import CodeType, FunctionType, MethodType, ModuleType
+from typing import Any
+
+import numpy as np
+
+# Follows the pickle, where `pickle.loads` ignores it. `work.rs` looks for it.
+MARK = b"firesteel.keeps_state"
+CHANGE_WHEN_USED = (Iterator, random.Random, np.random.Generator, np.random.RandomState)
+CONTAINERS = (list, dict, set, bytearray, collections.deque, np.ndarray)
+CHANGING_METHODS = {
+    *("add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popitem", "popleft", "remove"),
+    *("reverse", "rotate", "setdefault", "shuffle", "sort", "update"),
+}
+CHANGING_OPERATIONS = {"DELETE_SUBSCR", "STORE_ATTR", "STORE_SLICE", "STORE_SUBSCR"}
+# Of a container's elements, so many are looked at.
+ELEMENTS_MAX = 20
+
+
+def install() -> None:
+    from pyspark.sql.connect.expressions import PythonUDF
+
+    plain = PythonUDF.to_plan
+
+    @functools.wraps(plain)
+    def to_plan(self: Any, session: Any) -> Any:
+        plan = plain(self, session)
+        if keeps_state(self._func):
+            plan.command += MARK
+        return plan
+
+    PythonUDF.to_plan = to_plan
+
+
+def keeps_state(function: Any) -> bool:
+    """Whether it captures an iterator or a generator of random numbers, assigns to a captured name, or changes objects while it captures one."""
+    seen: dict[int, Any] = {}
+    waiting = [function]
+    captures_object = changes_objects = False
+    while waiting:
+        value = waiting.pop()
+        if id(value) in seen:
+            continue
+        seen[id(value)] = value
+
+        if isinstance(value, CHANGE_WHEN_USED) or type(value).__module__.startswith("faker."):
+            return True
+        if isinstance(value, FunctionType) and not _is_imported(value):
+            codes = list(_nested(value.__code__))
+            if any(_assigns_outside(code, value.__code__.co_freevars) for code in codes):
+                return True
+            changes_objects |= value.__name__ != "__init__" and any(map(_changes_objects, codes))
+            waiting += _captured(value, codes)
+        else:
+            captures_object |= isinstance(value, CONTAINERS) or _is_own_object(value)
+            waiting += _parts(value)
+    return captures_object and changes_objects
+
+
+def _is_imported(function: FunctionType) -> bool:
+    """An executor imports such a function, so what it captures belongs to the process there, as on Spark."""
+    module = sys.modules.get(function.__module__) if function.__module__ != "__main__" else None
+    return getattr(module, function.__qualname__, None) is function
+
+
+def _is_own_object(value: Any) -> bool:
+    is_library = type(value).__module__.partition(".")[0] in (
+        "pyspark",
+        "firesteel",
+        "pandas",
+        *sys.stdlib_module_names,
+    )
+    return hasattr(value, "__dict__") and not is_library and not isinstance(value, (type, ModuleType))
+
+
+def _nested(code: CodeType) -> Iterator[CodeType]:
+    yield code
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _nested(constant)
+
+
+def _assigns_outside(code: CodeType, captured_names: tuple[str, ...]) -> bool:
+    return any(
+        step.opname == "STORE_GLOBAL" or (step.opname == "STORE_DEREF" and step.argval in captured_names)
+        for step in dis.get_instructions(code)
+    )
+
+
+def _changes_objects(code: CodeType) -> bool:
+    operations = {step.opname for step in dis.get_instructions(code)}
+    return bool(operations & CHANGING_OPERATIONS or CHANGING_METHODS.intersection(code.co_names))
+
+
+def _captured(function: FunctionType, codes: list[CodeType]) -> Iterator[Any]:
+    names = {name for code in codes for name in code.co_names}
+    yield from (function.__globals__[name] for name in names & function.__globals__.keys())
+    yield from function.__defaults__ or ()
+    yield from (function.__kwdefaults__ or {}).values()
+    for cell in function.__closure__ or ():
+        try:
+            yield cell.cell_contents
+        except ValueError:
+            pass  # The name has no value yet.
+    # A counter may be an attribute of the function itself.
+    if attributes := {name: value for name, value in vars(function).items() if not name.startswith("__")}:
+        yield attributes
+
+
+def _parts(value: Any) -> list[Any]:
+    if isinstance(value, MethodType):
+        return [value.__self__, value.__func__]
+    if isinstance(value, functools.partial):
+        return [value.func, *value.args, *value.keywords.values()]
+    if isinstance(value, (list, tuple, dict)):
+        elements = value.values() if isinstance(value, dict) else value
+        return [element for element, _ in zip(elements, range(ELEMENTS_MAX), strict=False)]
+    if _is_own_object(value):
+        methods = [member for member in vars(type(value)).values() if isinstance(member, FunctionType)]
+        return [*vars(value).values(), *methods]
+    # Such as `random.random`, a method of a hidden generator.
+    return [value.__self__] if type(value).__name__ in ("builtin_function_or_method", "method-wrapper") else []

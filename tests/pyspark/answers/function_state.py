@@ -1,0 +1,71 @@
+"""Each partition has its own copy of what a function has captured, and that copy sees all of its rows."""
+
+import random
+
+import pandas as pd
+from pyspark.sql import SparkSession
+from pyspark.sql import functions as F
+
+spark = SparkSession.builder.getOrCreate()
+
+
+def in_list():
+    seen = [0]
+
+    def count(_):
+        seen[0] += 1
+        return seen[0]
+
+    return count
+
+
+def in_closure():
+    seen = 0
+
+    def count(_):
+        nonlocal seen
+        seen += 1
+        return seen
+
+    return count
+
+
+def in_object():
+    class Counter:
+        seen = 0
+
+        def __call__(self, _):
+            self.seen += 1
+            return self.seen
+
+    return Counter()
+
+
+def in_iterator():
+    numbers = iter(range(1, 10**9))
+    return lambda _: next(numbers)
+
+
+rows = spark.range(0, 6000, 1, 3)
+layouts = {"one": rows.coalesce(1), "dealt": rows.repartition(5, F.expr("id % 5")), "scanned": rows}
+for layout, frame in layouts.items():
+    for make in (in_list, in_closure, in_object, in_iterator):
+        counted = frame.select(F.spark_partition_id().alias("p"), F.udf(make(), "long")("id").alias("n"))
+        print(layout, make.__name__, tuple(counted.agg(F.count_distinct("p", "n"), F.max("n")).first()))
+
+chance = random.Random(7)
+drawn = layouts["one"].select(F.udf(lambda _: chance.random(), "double")("id").alias("r"))
+print("seeded", drawn.distinct().count())
+
+
+def count_rows(frames):
+    yield pd.DataFrame({"n": [sum(map(len, frames))]})
+
+
+for frame in (
+    spark.range(2, numPartitions=1).repartition(4),
+    rows.repartition(6, F.expr("id % 2")),
+    rows.where("id < 0").repartition(3, "id"),
+):
+    print("calls", sorted(row.n for row in frame.mapInPandas(count_rows, "n long").collect())[-1:], end=" ")
+    print(frame.mapInPandas(count_rows, "n long").count())
