@@ -28,6 +28,9 @@ pub trait ResolverContext: crate::SqlObjects {
     /// Runs a plan whose rows decide what columns the query around it has: the values of a `PIVOT` without any.
     fn rows(&self, plan: LogicalPlan) -> Result<Vec<RecordBatch>, Condition>;
 
+    /// Runs a plan for this action alone. The next one runs it again.
+    fn current_rows(&self, plan: LogicalPlan) -> Result<Vec<RecordBatch>, Condition>;
+
     /// The rows of the client's DataFrame with this number: as they are, or [read from a cache](Rows::cached).
     fn cached(&self, plan_id: i64, rows: Rows) -> Result<Rows, Condition>;
 

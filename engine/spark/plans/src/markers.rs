@@ -11,12 +11,22 @@ pub(crate) fn without_marker(
     marker: &LogicalPlan,
     carried: &[String],
 ) -> Result<LogicalPlan> {
+    with_marker_replaced(plan, marker, marker.inputs()[0], carried)
+}
+
+/// The same with `replacement` in the place of the marker and all below it.
+pub(crate) fn with_marker_replaced(
+    plan: &LogicalPlan,
+    marker: &LogicalPlan,
+    replacement: &LogicalPlan,
+    carried: &[String],
+) -> Result<LogicalPlan> {
     let [input] = plan.inputs()[..] else { return Ok(plan.clone()) };
     if std::ptr::eq(plan, marker) {
-        return Ok(input.clone());
+        return Ok(replacement.clone());
     }
 
-    let input = without_marker(input, marker, carried)?;
+    let input = with_marker_replaced(input, marker, replacement, carried)?;
     if let LogicalPlan::Unnest(unnest) = plan {
         return unnest_with_options(input, unnest.exec_columns.clone(), unnest.options.clone());
     }

@@ -6,13 +6,14 @@
 use crate::expression::{Names, Value};
 use crate::faults::Result;
 use crate::lower::{is_aggregate, parts, replaced};
-use crate::markers::without_marker;
+use crate::markers::{with_marker_replaced, without_marker};
 use crate::resolve::{Resolved, Resolver};
 use crate::rows::{Key, Rows};
+use crate::scope::by_id;
 use crate::stream::MetricsId;
 use arrow::array::{ArrayRef, AsArray, RecordBatch};
 use arrow::compute::filter;
-use arrow::datatypes::{Field, Schema, SchemaRef};
+use arrow::datatypes::{Field, Int64Type, Schema, SchemaRef};
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::StreamWriter;
 use datafusion::common::internal_datafusion_err;
@@ -20,12 +21,12 @@ use datafusion::error::Result as EngineResult;
 use datafusion::logical_expr::expr::{AggregateFunction, NullTreatment};
 use datafusion::logical_expr::registry::FunctionRegistry;
 use datafusion::logical_expr::simplify::SimplifyContext;
-use datafusion::logical_expr::{Accumulator, AggregateUDF, Expr, LogicalPlan, lit};
+use datafusion::logical_expr::{Accumulator, AggregateUDF, Expr, LogicalPlan, LogicalPlanBuilder, lit};
 use datafusion::optimizer::simplify_expressions::ExprSimplifier;
 use datafusion::physical_expr::aggregate::AggregateExprBuilder;
 use datafusion::physical_expr::expressions::col;
 use datafusion::physical_plan::ExecutionPlan;
-use firesteel_operators::{PlansItself, step_as};
+use firesteel_operators::{PlansItself, step_as, step_of};
 use firesteel_spark_functions::{evaluate, observes_order};
 use firesteel_spark_tree::{Condition, Expression, SqlConf};
 use serde::{Deserialize, Serialize};
@@ -205,6 +206,28 @@ impl Resolver<'_> {
         Ok(rows)
     }
 
+    /// Spark stops reading at the last row that a limit needs, so an `observe` below a filter sees no later one.
+    /// Whole batches pass here, so a query finds that row first, and the observed rows end there.
+    pub(crate) fn end_observed_rows_at_limit(&self, rows: &mut Rows, wanted: usize) -> Result<()> {
+        let Some((node, marker)) = observed_below_filter(rows).filter(|_| wanted > 0) else { return Ok(()) };
+        let input = node.inputs()[0].clone();
+        let mut observed = Rows { order: marker.order.clone(), ..Rows::new(input, Vec::new()) };
+        let index = observed.index_among(Vec::new(), &self.session.conf)?;
+        let index = self.id(&mut observed, index)?;
+
+        let passing = with_marker_replaced(&rows.plan, node, &observed.plan, std::slice::from_ref(&index))?;
+        let sorted = LogicalPlanBuilder::from(passing).project([by_id(&index)])?.sort_by([by_id(&index)])?;
+        let found = self.catalog.current_rows(sorted.limit(wanted - 1, Some(1))?.build()?)?;
+        let last =
+            found.iter().find_map(|batch| batch.column(0).as_primitive_opt::<Int64Type>()?.iter().next()?);
+        let Some(last) = last else { return Ok(()) };
+
+        observed.keep_where(by_id(&index).lt_eq(lit(last)))?;
+        let ended = node.with_new_exprs(node.expressions(), vec![observed.plan])?;
+        rows.plan = with_marker_replaced(&rows.plan, node, &ended, &[])?;
+        Ok(())
+    }
+
     fn mark_observed(
         &self,
         rows: &mut Rows,
@@ -229,7 +252,7 @@ impl Resolver<'_> {
             let filter = columns.pop_if(|_| call.params.filter.take().is_some());
 
             // The tasks get the arguments in the types that the function takes.
-            call.params.args = columns.iter().map(|id| crate::scope::by_id(id)).collect();
+            call.params.args = columns.iter().map(|id| by_id(id)).collect();
             let coercer = ExprSimplifier::new(SimplifyContext::default());
             let Expr::AggregateFunction(call) =
                 coercer.coerce(Expr::AggregateFunction(call), rows.plan.schema())?
@@ -251,6 +274,29 @@ impl Resolver<'_> {
         rows.step(|plan| marker.above(plan))?;
         Ok(Some(ObservedInPlan { id, metrics, calls, schema: Arc::clone(rows.plan.schema().inner()) }))
     }
+}
+
+/// The `observe` whose rows stream to the top of the plan in their order, if a step on the way drops or adds some.
+fn observed_below_filter(rows: &Rows) -> Option<(&LogicalPlan, &ObservedRows)> {
+    let mut order = rows.order.clone();
+    let mut changes_rows = false;
+    let mut node = &rows.plan;
+    let marker = loop {
+        match node {
+            _ if let Some(marker) = step_as::<ObservedRows>(node) => break marker,
+            LogicalPlan::Filter(_) | LogicalPlan::Unnest(_) => changes_rows = true,
+            LogicalPlan::Limit(offset) if offset.fetch.is_none() => changes_rows = true,
+            LogicalPlan::Sort(sort) => order.extend(sort.expr.iter().filter_map(Key::of)),
+            LogicalPlan::Projection(_) => {}
+            _ if step_of(node).is_some_and(|step| step.keeps_rows() && !step.has_accumulators()) => {}
+            _ => return None,
+        }
+        node = node.inputs()[0];
+    };
+
+    // A later sort reads all rows. An offset sorts by the positions that they had anyway.
+    let is_earlier = |key: &Key| marker.order.contains(key) || crate::position::is_position(&key.id);
+    (changes_rows && order.iter().all(is_earlier)).then_some((node, marker))
 }
 
 impl Rows {

@@ -232,6 +232,7 @@ impl<'a> Resolver<'a> {
     fn drawn(&mut self, input: &Relation, mut drawing: Drawing) -> Result<(Rows, Finish)> {
         let mut rows = self.relation(input)?;
         drawing.header = rows.scope.columns.iter().map(|column| column.name.clone()).collect();
+        self.end_observed_rows_at_limit(&mut rows, drawing.rows + 1)?;
         rows.preview(drawing.rows + 1, &self.session.conf)?;
         let texts = self.map_columns(rows, |column| {
             Ok(Some(firesteel_spark_functions::shown(column.typed(), self.session)?))

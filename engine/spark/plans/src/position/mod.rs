@@ -299,6 +299,11 @@ impl Tracer<'_> {
     }
 }
 
+/// Whether a column's id is that of a position.
+pub(crate) fn is_position(id: &str) -> bool {
+    id.starts_with("position#")
+}
+
 fn has_subqueries(node: &LogicalPlan) -> bool {
     match node {
         LogicalPlan::Projection(node) => node.expr.iter().any(has_subquery),

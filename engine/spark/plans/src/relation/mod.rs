@@ -89,7 +89,9 @@ impl Resolver<'_> {
                 self.stream_limit(query, rows, limit)
             }
             Node::Limit { limit, .. } => {
-                rows.limit(0, Some(self.count("limit", limit)?), &self.session.conf).map(|()| rows)
+                let limit = self.count("limit", limit)?;
+                self.end_observed_rows_at_limit(&mut rows, limit)?;
+                rows.limit(0, Some(limit), &self.session.conf).map(|()| rows)
             }
             Node::Offset { offset, .. } => {
                 rows.limit(self.count("offset", offset)?, None, &self.session.conf).map(|()| rows)

@@ -175,8 +175,12 @@ impl ResolverContext for Names<'_> {
         if let Some(batches) = known {
             return Ok(batches);
         }
-        let batches: Vec<_> = self.cx.run(self.cx.query(plan))?.collect::<Result<_, _>>()?;
+        let batches = self.current_rows(plan)?;
         Ok(self.binding.inputs().fetched.entry(number).or_insert(batches).clone())
+    }
+
+    fn current_rows(&self, plan: LogicalPlan) -> Result<Vec<RecordBatch>, Condition> {
+        self.cx.run(self.cx.query(plan))?.collect()
     }
 
     fn cached(&self, plan_id: i64, rows: plans::Rows) -> Result<plans::Rows, Condition> {
@@ -537,8 +541,10 @@ impl<'a> Names<'a> {
             return Ok(Source { rows, name: name.to_vec() });
         }
         let is_lake = |format: &str| self.cx.connectors().of_format(format).capabilities().is_versioned;
+        let forbids_files = !self.cx.functions.conf.flag("spark.sql.runSQLOnFiles", true);
         let table = match (found?, name) {
             (Some(table), _) => table,
+            (None, _) if forbids_files => return Err(super::no_table(name)),
             // `` parquet.`/data/x` ``
             (None, [format, path])
                 if known.is_none()
