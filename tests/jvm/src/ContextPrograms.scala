@@ -190,3 +190,35 @@ object ExtendsApp extends App {
   println(spark.range(3).as[Long].map(_ + 1).reduce(_ + _))
   println(spark.range(3).as[Long].map(id => Try(id * factor).getOrElse(-1L)).reduce(_ max _))
 }
+
+/** It has no recording either. Each line says what a function has given, or which field it must not read. */
+object Statics {
+  class Limits { var most = 0L }
+
+  var rate = 1L
+  val names = mutable.Map[Long, Long]()
+  val limits = new Limits
+  lazy val seven = 7L
+  val squares = mutable.Map[Long, Long]()
+  def square(id: Long) = squares.synchronized(squares.getOrElseUpdate(id, id * id))
+
+  def total(function: Long => Long): Unit = println(Try(spark.range(3).as[Long].map(function).reduce(_ + _)).fold(
+    error => "reads (\\S+), and main has changed".r.findFirstMatchIn(error.getMessage).fold(error.toString)(_.group(1)),
+    _.toString))
+
+  def main(arguments: Array[String]): Unit = {
+    total(_ * rate)
+    rate = seven + square(5)
+    names(1) = 10
+    limits.most = 2
+    Shout.suffix = "?"
+
+    total(_ * rate)
+    total(id => names.getOrElse(id, 0L))
+    total(_ min limits.most)
+    total(_ + Shout.suffix.length)
+    total(id => square(id) + seven)
+    val copied = rate
+    total(_ * copied)
+  }
+}

@@ -125,7 +125,32 @@ fn a_function_fails_at_a_val_that_only_an_apps_main_sets() {
     let run = site.run(&[LOCAL, "--class=ExtendsApp"], &[]);
 
     assert_eq!((run.code, &*run.stdout), (1, "6\n"), "{run:?}");
-    assert!(run.stderr.contains("ExtendsApp.factor has no value in an executor"), "{run:?}");
+    assert!(run.stderr.contains("reads ExtendsApp.factor, and main has changed"), "{run:?}");
+}
+
+#[test]
+fn a_function_fails_at_static_fields_that_main_has_changed_but_for_its_own_caches() {
+    let Some(site) = Site::start(0) else { return };
+    let run = site.run(&[LOCAL, "--class=Statics"], &[]);
+
+    let expected = "3\nStatics.rate\nStatics.names\nStatics.limits\nShout.suffix\n26\n96\n";
+    assert_eq!(run.stdout, expected, "{}", run.stderr);
+}
+
+#[test]
+fn a_jar_for_spark_3_gets_its_defaults() {
+    let Some(site) = Site::start(0) else { return };
+    let directory = site.cluster.dir();
+    let pom = "META-INF/maven/shop/jobs/pom.xml";
+    std::fs::create_dir_all(directory.join(pom).parent().unwrap()).unwrap();
+    site.cluster.script(pom, "<artifactId>spark-sql_2.12</artifactId>\n  <version>3.5.1</version>");
+    let older = directory.join("older.jar");
+    std::fs::copy(&site.jar, &older).unwrap();
+    printed(Command::new("jar").args(["--update", "--file=older.jar", pom]).current_dir(directory));
+
+    let flags = [LOCAL, "--class=PrintsAnsiMode"];
+    assert_eq!(printed(&mut site.command(&flags, &older)), "false false\n");
+    assert_eq!(printed(&mut site.command(&flags, &site.jar)), "true true\n");
 }
 
 #[test]

@@ -1,13 +1,13 @@
 package firesteel.driver;
 
+import firesteel.JarLoader;
 import firesteel.Startup;
+import firesteel.StaticFields;
 import firesteel.Unsupported;
 import java.io.IOException;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
-import java.net.URL;
-import java.net.URLClassLoader;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
@@ -25,7 +25,7 @@ public final class Launcher {
         Path directory = Path.of(arguments[0]);
         String[] classPath = arguments[1].split(":");
         // As in Spark, the client's classes come before those of a jar that has its own copy.
-        ClassLoader loader = new URLClassLoader(Startup.classPath(arguments[1]).toArray(URL[]::new));
+        ClassLoader loader = new JarLoader(Startup.classPath(arguments[1]), false);
 
         Startup.configureLogging(directory);
         Connection.prepare(directory);
@@ -33,7 +33,9 @@ public final class Launcher {
 
         try {
             String name = mainClass(Path.of(classPath[0]), arguments[2]);
+            StaticFields.setMainClass(name);
             Preflight.check(loader, name);
+            Sessions.isForSpark3 = SparkRelease.isSpark3(Path.of(classPath[0]), name);
             mainMethod(loader, name).invoke(null, (Object) Arrays.copyOfRange(arguments, 3, arguments.length));
         } catch (Refusal refusal) {
             System.err.println("error: " + refusal.getMessage());

@@ -1,6 +1,7 @@
 package firesteel.driver;
 
 import firesteel.Accumulators;
+import firesteel.StaticFields;
 import java.util.regex.Pattern;
 import org.apache.spark.SparkContext;
 import org.apache.spark.connect.proto.ConfigRequest;
@@ -39,7 +40,7 @@ final class Requests implements ClientInterceptor {
             @Override
             @SuppressWarnings("unchecked")
             public void sendMessage(Q request) {
-                super.sendMessage((Q) completed(request));
+                super.sendMessage((Q) completed(request, method.getBareMethodName().equals("ExecutePlan")));
             }
 
             @Override
@@ -67,11 +68,12 @@ final class Requests implements ClientInterceptor {
         return part.toBuilder().clearObservedMetrics().build();
     }
 
-    private static Object completed(Object request) {
+    private static Object completed(Object request, boolean isAction) {
         if (request instanceof ExecutePlanRequest plan) {
             return plan.toBuilder()
                     .addTags("firesteel.caller:" + caller())
                     .addTags("firesteel.released:" + Binding.takeReleased(plan.getSessionId()))
+                    .addTags("firesteel.properties:" + (isAction ? StaticFields.changes() : ""))
                     .build();
         }
         // Other JVM clients get only the conditions that they have a template for.

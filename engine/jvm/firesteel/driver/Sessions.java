@@ -13,7 +13,10 @@ import scala.jdk.javaapi.CollectionConverters;
 public final class Sessions {
     private static final ThreadLocal<Boolean> IS_IN_BUILDER = ThreadLocal.withInitial(() -> false);
 
+    private static final String SPARK_VERSION = "firesteel.spark.version";
+
     private static Map<String, String> submitted;
+    static volatile boolean isForSpark3;
 
     private Sessions() {}
 
@@ -35,6 +38,9 @@ public final class Sessions {
         IS_IN_BUILDER.set(true);
         try {
             self.applyOptionsOriginal(session);
+            if (isForSpark3 && session.conf().getOption(SPARK_VERSION).isEmpty()) {
+                session.conf().set(SPARK_VERSION, "3.5");
+            }
         } finally {
             IS_IN_BUILDER.remove();
         }
@@ -52,7 +58,7 @@ public final class Sessions {
     public static SparkSession newSession(SparkSession self) {
         SparkSession session = self.newSessionOriginal();
         CollectionConverters.asJava(self.conf().getAll()).forEach((key, value) -> {
-            if (key.startsWith("spark.hadoop.")) {
+            if (key.startsWith("spark.hadoop.") || key.equals(SPARK_VERSION)) {
                 session.conf().set(key, value);
             }
         });

@@ -1,5 +1,6 @@
 package firesteel.worker;
 
+import firesteel.StaticFields;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.channels.Channels;
@@ -55,6 +56,7 @@ final class Output implements AutoCloseable {
     }
 
     void add(Object result) throws IOException {
+        checkStaticFields();
         if (isRow && result == null) {
             throw new NullPointerException("[NOT_NULL_ASSERT_VIOLATION] the function has given null for a whole row");
         }
@@ -69,7 +71,14 @@ final class Output implements AutoCloseable {
         }
     }
 
+    private static void checkStaticFields() {
+        StaticFields.refusal().ifPresent(cause -> {
+            throw new IllegalStateException(cause);
+        });
+    }
+
     void flush() throws IOException {
+        checkStaticFields();
         if (rows == 0) {
             return;
         }

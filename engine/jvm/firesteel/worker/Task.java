@@ -2,6 +2,7 @@ package firesteel.worker;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import firesteel.Accumulators;
+import firesteel.StaticFields;
 import firesteel.Unsupported;
 import java.io.IOException;
 import java.sql.SQLException;
@@ -114,7 +115,7 @@ final class Task implements Runnable {
         if (cause.equals("memory")) {
             text.append("\nhint: the JVM for functions has half of --executor-memory");
         }
-        Unsupported.hint(error).ifPresent(hint -> text.append("\nhint: ").append(hint));
+        Unsupported.hint(error).or(StaticFields::refusal).filter(hint -> text.indexOf(hint) < 0).ifPresent(hint -> text.append("\nhint: ").append(hint));
         return Map.of("cause", cause, "traceback", text.toString());
     }
 }

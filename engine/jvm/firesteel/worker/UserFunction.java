@@ -2,8 +2,10 @@ package firesteel.worker;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import firesteel.Accumulators;
+import firesteel.JarLoader;
 import firesteel.Settings;
 import firesteel.Startup;
+import firesteel.StaticFields;
 import java.io.IOException;
 import java.lang.invoke.MethodHandle;
 import java.lang.invoke.MethodHandles;
@@ -62,6 +64,7 @@ final class UserFunction {
         timeZone = environment.get("settings").path("spark.sql.session.timeZone").asText("UTC");
         hasJava8Api = Boolean.parseBoolean(environment.get("settings").path(Settings.JAVA_8_API).asText());
 
+        StaticFields.learn(environment.path("properties").asText());
         loader = prepareFiles(environment);
         enter();
 
@@ -118,7 +121,7 @@ final class UserFunction {
             jars.add(shelf.resolve(parcels.get(name.asText()).asText()).toUri().toURL());
         }
         jars.addAll(Startup.classPath(environment.get("settings").path("spark.executor.extraClassPath").asText()));
-        return LOADERS.computeIfAbsent(jars, urls -> new JarLoader(urls.toArray(URL[]::new)));
+        return LOADERS.computeIfAbsent(jars, urls -> new JarLoader(urls, true));
     }
 
     Object apply(Object... arguments) throws Throwable {
