@@ -22,6 +22,7 @@ pub mod machine_identity;
 mod master_url;
 mod memory;
 mod nearest;
+pub mod notebook_export;
 pub mod placement;
 mod ports;
 mod program;

@@ -7,6 +7,7 @@ use crate::pyspark;
 use crate::run::Use;
 use crate::spark_commands::SparkCommand;
 use firesteel_common::conf_lines::{self, ConfLines};
+use firesteel_common::notebook_export::{SkippedCell, skipped_cells};
 use firesteel_common::text::{self, NotText};
 use firesteel_common::{
     ApplicationKind, DeployMode, HEAD_BYTES, NotExecutable, Program, ShippedFile, check_executable, nearest,
@@ -207,7 +208,9 @@ fn named_by(flags: &crate::cli::Submission) -> Result<Application, Failure> {
         let (path, resource) = (PathBuf::from(first), first.to_string_lossy().into_owned());
         let is_pyspark = on_worker(&path).is_some() || {
             look(&path, &resource, "not a script")?;
-            pyspark::is_pyspark(&beginning(&path)?, rustix::fs::access(&path, Access::EXEC_OK).is_ok(), flags)
+            let text = beginning(&path)?;
+            refuse_skipped_cells(&text, &resource)?;
+            pyspark::is_pyspark(&text, rustix::fs::access(&path, Access::EXEC_OK).is_ok(), flags)
         };
         if is_pyspark {
             let (files, script) = pyspark::shipped(flags)?;
@@ -301,6 +304,9 @@ fn load(words: &[OsString], files: &[PathBuf]) -> Result<Application, Failure> {
     look(&path, &resource, "neither a SQL script nor a program")?;
     let work = if extension.as_deref() == Some("sql") {
         script(&path, &resource, arguments, files)?
+    } else if extension.as_deref() == Some("ipynb") {
+        return Err(Failure::usage(format!("{resource} is a notebook, and only scripts are submitted"))
+            .hint("jupyter nbconvert --to script makes a script of it"));
     } else if rustix::fs::access(&path, Access::EXEC_OK).is_ok() {
         program(&path, &resource, arguments, files)?
     } else {
@@ -363,7 +369,18 @@ pub fn read_script(from: impl Read, resource: &str) -> Result<Work, Failure> {
     if text.trim().is_empty() {
         return Err(Failure::usage(format!("{resource} is empty")));
     }
+    refuse_skipped_cells(&text, resource)?;
     Ok(Work::Script { text })
+}
+
+fn refuse_skipped_cells(text: &str, resource: &str) -> Result<(), Failure> {
+    match skipped_cells(text).first() {
+        Some(cell) => {
+            Err(Failure::usage(format!("{resource}:{}: {}", cell.line, cell.message()))
+                .hint(SkippedCell::HINT))
+        }
+        None => Ok(()),
+    }
 }
 
 fn program(path: &Path, resource: &str, arguments: &[OsString], files: &[PathBuf]) -> Result<Work, Failure> {

@@ -2,7 +2,9 @@
 //! functions say of the things that a job's source uses. Pure. `python/firesteel/check` finds those things.
 
 use crate::registry::{CONNECTORS, registry};
-use firesteel_common::{hadoop, redacted};
+use firesteel_common::notebook_export::{SkippedCell, skipped_cells};
+use firesteel_common::protections::{self, Exposure};
+use firesteel_common::{hadoop, redacted, with_hint};
 use firesteel_sources::Registry;
 use firesteel_spark_files::{format_name, is_built_in};
 use firesteel_spark_functions as functions;
@@ -36,6 +38,7 @@ enum Question {
     Setting { key: String, value: String },
     Source { format: String, is_write: bool, is_stream: bool, options: Options },
     JdbcScheme { name: String },
+    NotebookExport { text: String },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -109,6 +112,7 @@ impl Checker {
                 remarks
             }
             Question::JdbcScheme { name } => Vec::from_iter(jdbc_scheme(name)),
+            Question::NotebookExport { text } => skipped_cells(text).iter().map(skipped_cell).collect(),
         }
     }
 
@@ -196,10 +200,20 @@ fn setting(key: &str, value: &str) -> Option<Remark> {
     }
 
     let of_hadoop = HADOOP_SCOPES.into_iter().find_map(|scope| hadoop::refusal(scope, &settings));
-    let warning = || firesteel_spark_settings::warning(key, value);
+    // The check does not know the cluster.
+    let warning = || {
+        let if_open = protections::refusal(&settings, Exposure::Open);
+        let if_open = if_open.map(|_| format!("{key} fails a job on a cluster without security"));
+        if_open.or_else(|| firesteel_spark_settings::warning(key, value))
+    };
     of_hadoop
+        .or_else(|| protections::refusal(&settings, Exposure::Closed))
         .map(|message| remark(RemarkKind::Refused, &message))
         .or_else(|| Some(remark(RemarkKind::Warning, &warning()?)))
+}
+
+fn skipped_cell(cell: &SkippedCell) -> Remark {
+    Remark { line: cell.line, ..remark(RemarkKind::Refused, &with_hint(cell.message(), SkippedCell::HINT)) }
 }
 
 fn jdbc_scheme(name: &str) -> Option<Remark> {

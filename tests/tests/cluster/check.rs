@@ -52,6 +52,8 @@ try:
 except TypeError:
     pass
 spark.sparkContext.newAPIHadoopFile("p")  # => refused newAPIHadoopFile
+
+# MAGIC %run ./setup  # => refused exported notebook
 "#;
 
 const SQL: &str = "
@@ -65,6 +67,8 @@ WHERE day = '${day}' -- => unknown put together
 
 const SETTINGS: &str = "
 spark.executor.memory 4g
+spark.sql.extensions com.example.Masks # => refused spark.sql.extensions
+spark.redaction.string.regex [0-9]+ # => refused spark.redaction.string.regex
 spark.sql.ansi.enabled=perhaps # => refused spark.sql.ansi.enabled
 ";
 

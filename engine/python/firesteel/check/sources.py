@@ -116,5 +116,10 @@ def scan_file(path: Path, uses: Uses) -> None:
 
     if len(content) > MAX_FILE_BYTES:
         uses.findings.append(Finding("unknown", f"the file is larger than {MAX_FILE_BYTES >> 20} MiB", start))
-    else:
-        SCANNERS[path.suffix.lower()](_decoded(content), start, uses)
+        return
+
+    text = _decoded(content)
+    scan = SCANNERS[path.suffix.lower()]
+    if scan in (scan_python, scan_sql) and " MAGIC" in text:
+        uses.questions.append(EngineQuestion(start, {"kind": "notebook_export", "text": text}))
+    scan(text, start, uses)
