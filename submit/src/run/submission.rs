@@ -75,14 +75,16 @@ pub async fn stand(run: &Run) -> Result<Exit, Failure> {
     let list = async |leader| master::client(&leader).list_standing(ListStandingRequest {}).await;
     let before = cluster.request(list).await.map_err(|error| error.failure(&doing))?.into_inner().standing;
 
-    let mut all = cluster.request(put).await.map_err(|error| error.failure(&doing))?.into_inner().standing;
-
     let name = &run.settings.spec.name;
-    if before.iter().any(|one| one.name == *name) {
-        crate::exit::warn(
-            &format!("this replaces the standing application {name:?}"),
-            "each one that is to stay needs a --name of its own",
-        );
+    let replaces = before.iter().any(|one| one.name == *name);
+    if replaces && !run.settings.has_own_name {
+        return Err(Failure::usage(format!("there is a standing application {name:?} already"))
+            .hint(format!("give this one another --name; --name {name:?} replaces that one")));
+    }
+
+    let mut all = cluster.request(put).await.map_err(|error| error.failure(&doing))?.into_inner().standing;
+    if replaces {
+        crate::exit::note(&format!("replaced the standing application {name:?}"));
     }
 
     all.retain(|one| one.name == *name);

@@ -163,6 +163,12 @@ fn applications_start_at_a_time_after_each_other_and_again_and_again() {
 
     let refused = submit(&["--every", "61 * * * *"]);
     assert!(refused.code == 2 && refused.stderr.contains("minute, hour, day"), "{refused:?}");
+    assert_eq!(submit(&["--every", "@yearly"]).code, 0);
+    let unnamed = submit(&["--every", "@daily"]);
+    assert!(unnamed.code == 2 && unnamed.stderr.contains("another --name"), "{unnamed:?}");
+    let name = job.rsplit('/').next().unwrap();
+    assert!(submit(&["--name", name, "--every", "@yearly"]).stderr.contains("replaced"));
+    assert_eq!(cluster.run(["standing", "remove", name]).code, 0);
     let made = submit(&["--name", "tick", "--every", "* * * * * *"]);
     assert!(made.code == 0 && made.stdout.contains("tick"), "{made:?}");
     cluster.restart_master();
