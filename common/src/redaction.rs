@@ -1,9 +1,12 @@
 //! Texts as others may read them: what gives access in an address, a connection string or an assignment is stars.
 
 use crate::names_a_secret;
+use regex::Regex;
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
+pub(crate) const REDACTION_REGEX: &str = "spark.redaction.regex";
 const STARS: &str = "***";
 const QUOTES: [char; 2] = ['\'', '"'];
 /// Names are looked at from their end, no further than this: a text without blanks may be long.
@@ -95,6 +98,30 @@ fn is_secret(name: &str) -> bool {
 /// The value of a setting: nothing of it if its name is that of a secret.
 pub fn redacted_value<'a>(name: &str, value: &'a str) -> Cow<'a, str> {
     if names_a_secret(name) { Cow::Borrowed(STARS) } else { redacted(value) }
+}
+
+/// How one application's settings are shown: as by [`redacted_value`], and without those that its own
+/// `spark.redaction.regex` finds by their name or their value.
+#[derive(Debug)]
+pub struct Redaction(Result<Option<Regex>, regex::Error>);
+
+impl Redaction {
+    pub fn of(conf: &BTreeMap<String, String>) -> Self {
+        Self(conf.get(REDACTION_REGEX).map(|pattern| Regex::new(pattern.trim())).transpose())
+    }
+
+    pub(crate) fn checked(conf: &BTreeMap<String, String>) -> Result<(), regex::Error> {
+        Self::of(conf).0.map(drop)
+    }
+
+    /// A pattern that cannot be read hides every value.
+    pub fn value<'a>(&self, name: &str, value: &'a str) -> Cow<'a, str> {
+        match &self.0 {
+            Ok(Some(own)) if own.is_match(name) || own.is_match(value) => Cow::Borrowed(STARS),
+            Ok(_) => redacted_value(name, value),
+            Err(_) => Cow::Borrowed(STARS),
+        }
+    }
 }
 
 /// `--password=x` and `--password x`, by the same names.
@@ -209,6 +236,16 @@ mod tests {
             assert!(gives_access(text));
             assert_eq!(redacted(shown), shown, "what is hidden stays as it is");
         }
+    }
+
+    #[test]
+    fn an_applications_own_pattern_hides_more() {
+        let redaction = Redaction::of(&[(REDACTION_REGEX.to_owned(), "(?i)pin|iban".to_owned())].into());
+
+        assert_eq!(redaction.value("spark.bank.PIN", "1234"), "***");
+        assert_eq!(redaction.value("spark.bank.account", "iban DE02"), "***");
+        assert_eq!(redaction.value("spark.bank.password", "x"), "***");
+        assert_eq!(redaction.value("spark.bank.name", "north"), "north");
     }
 
     #[test]

@@ -149,10 +149,9 @@ fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
             block_on(commands::syncs::run(common, submission, sources, script, output))
         }
         Some(Command::Doctor { url: Some(url), conf }) => {
-            // With the settings of a Spark job, Hadoop's files among them.
+            // With the settings of a Spark job.
             submission.conf.extend(conf);
             submission.conf.extend(submission.foreign.kerberos_settings());
-            submission.spark_command = Some(SparkCommand::Submit);
             submission.dialect = Some("spark".to_owned());
             let sources = sources(&common, &submission)?;
             let settings = settings::resolve(&common, &submission, &sources, ApplicationKind::Sql, "doctor")?;
@@ -160,7 +159,6 @@ fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
         }
         Some(Command::History { directory, port, conf }) => {
             submission.conf.extend(conf);
-            submission.spark_command = Some(SparkCommand::Submit);
             let store = containers::store_of(&preliminary_settings(&common, &submission)?)?;
             block_on(containers::event_log::show(store, &directory, port))
         }
@@ -227,17 +225,6 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     }
     if application.is_gateway() {
         submission.spark_command = Some(SparkCommand::PySpark);
-    }
-    let is_for_spark = application.kind().uses_spark_connect() || submission.dialect.is_some();
-    if is_for_spark
-        && !submission.follows_spark()
-        && !submission.is_for_yarn
-        && std::env::var("HADOOP_CONF_DIR").is_ok_and(|path| !path.is_empty())
-    {
-        exit::warn(
-            "submit does not read HADOOP_CONF_DIR, so paths and tables are not those of that cluster",
-            "spark-submit and spark-sql read it",
-        );
     }
     if matches!(application.work, application::Work::Shell) || submission.is_attended() {
         // A default of cluster mode is meant for scripts.
@@ -445,17 +432,16 @@ fn sources(common: &Common, submission: &Submission) -> Result<Sources, Failure>
     Ok(sources)
 }
 
-/// Files and variables. Spark's commands also read what they read in Spark, as the weakest of its kind.
+/// Files and variables. Spark's and Hadoop's files count under every name of the program, as the weakest of their
+/// kind: without them a job would overwrite other partitions, or another file system, than its team has set.
 fn written_sources(common: &Common, submission: &Submission) -> Result<Sources, Failure> {
     let variable = |name: &str| std::env::var(name).ok();
-    let of_spark =
-        |name: &str| variable(name).filter(|value| !value.is_empty() && submission.follows_spark());
-    let spark_directory = of_spark("SPARK_CONF_DIR").or_else(|| Some(of_spark("SPARK_HOME")? + "/conf"));
-    let of_yarn = |name: &str| variable(name).filter(|value| !value.is_empty() && submission.is_for_yarn);
-    let hadoop_directory = of_spark("HADOOP_CONF_DIR").or_else(|| of_yarn("HADOOP_CONF_DIR"));
+    let given = |name: &str| variable(name).filter(|value| !value.is_empty());
+    let spark_directory = given("SPARK_CONF_DIR").or_else(|| Some(given("SPARK_HOME")? + "/conf"));
+    let yarn_directory = given("YARN_CONF_DIR").filter(|_| submission.is_for_yarn);
     // As in Spark, the submitter's files count in a container of YARN, not the node's.
     let is_on_node = submission.container.as_ref().is_some_and(|container| container.is_on_yarn());
-    let sites = [of_yarn("YARN_CONF_DIR"), hadoop_directory, spark_directory.clone()]
+    let sites = [yarn_directory, given("HADOOP_CONF_DIR"), spark_directory.clone()]
         .into_iter()
         .flatten()
         .filter(|_| !is_on_node)
@@ -471,7 +457,8 @@ fn written_sources(common: &Common, submission: &Submission) -> Result<Sources, 
     let defaults =
         spark_defaults.into_iter().chain(std::env::home_dir().map(|home| home.join(DEFAULTS_FILE)));
     let defaults = defaults.filter(|path| path.exists()).map(|path| read_properties(&path));
-    let master = of_spark("MASTER")
+    let master = given("MASTER")
+        .filter(|_| submission.follows_spark())
         .map(|value| Property { origin: "MASTER".to_owned(), ..Property::of(MASTER.about.name, &value) });
     Ok(Sources {
         script: Vec::new(),

@@ -74,6 +74,13 @@ def test_fifty_connections_have_their_own_settings_and_views(shared):
     assert len(shared.applications()) == 1
 
 
+def test_the_sessions_query_timeout_ends_a_statement(shared):
+    connection = connect(shared.server)
+    rows(connection, "SET spark.sql.thriftServer.queryTimeout = 1s")
+    with pytest.raises(exc.OperationalError, match="query timeout"):
+        rows(connection, ENDLESS)
+
+
 @pytest.mark.parametrize("how", ["cancel", "close", "hang up"])
 def test_a_query_stops_when_its_client_gives_up(shared, how):
     connection = connect(shared.server)

@@ -225,7 +225,9 @@ class SparkContext:
         return LOOPBACK
 
     def getConf(self) -> Any:
-        settings = {"spark.driver.host": self._driver_host, **self._session.conf.getAll}
+        conf = self._session.conf
+        warehouse = "spark.sql.warehouse.dir"
+        settings = {"spark.driver.host": self._driver_host, warehouse: conf.get(warehouse), **conf.getAll}
         return SparkConf(loadDefaults=False).setAll(list(settings.items()))
 
     _conf = property(getConf)

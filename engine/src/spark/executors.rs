@@ -13,6 +13,7 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SendableRecordBatchStream, SessionStateBuilder};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::{SessionConfig, SessionContext};
+use firesteel_common::protections::{self, Exposure};
 use firesteel_common::settings::{self, Property, Reader};
 use firesteel_common::{ProgramLaunch, PythonLaunch, local, pyspark};
 use firesteel_operators::UpdateOwner;
@@ -144,6 +145,12 @@ fn is_of_engine(key: &str) -> bool {
 impl Engine for Executors {
     fn session<'a>(&'a self, settings: &'a Settings) -> BoxFuture<'a, Result<Arc<dyn EngineSession>>> {
         Box::pin(async move {
+            let is_open = self.attached.local().is_none() && self.launch.authorities.is_none();
+            let exposure = if is_open { Exposure::Open } else { Exposure::Closed };
+            if let Some(refusal) = protections::refusal(settings, exposure) {
+                return Err(configuration(refusal));
+            }
+
             let mut said = self.submitted.said(settings);
             let begin = async || Ok::<_, DataFusionError>((self.begin(&said).await?, said.clone()));
             let (first, said_first) = self.first.get_or_try_init(begin).await?;

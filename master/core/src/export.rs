@@ -3,7 +3,7 @@
 use crate::apply::kill;
 use crate::state::{Application, ClusterState, FEATURE_LEVEL, Worker};
 use firesteel_common::{
-    ApplicationId, ApplicationKind, Resources, Secret, WorkerStatus, redact_arguments, redacted_value,
+    ApplicationId, ApplicationKind, Redaction, Resources, Secret, WorkerStatus, redact_arguments,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -46,8 +46,9 @@ impl ClusterState {
         }
 
         let spec = Arc::make_mut(&mut application.spec);
+        let redaction = Redaction::of(&spec.conf);
         for (name, value) in &mut spec.conf {
-            *value = redacted_value(name, value).into_owned();
+            *value = redaction.value(name, value).into_owned();
         }
         if let ApplicationKind::Program(program) = &mut spec.kind {
             redact_arguments(&mut program.arguments);

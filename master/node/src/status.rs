@@ -2,7 +2,7 @@
 
 use crate::cluster::Cluster;
 use firesteel_common::{
-    ApplicationId, ApplicationSpec, ApplicationState, ExecutorId, ProcessId, redact_arguments, redacted_value,
+    ApplicationId, ApplicationSpec, ApplicationState, ExecutorId, ProcessId, Redaction, redact_arguments,
 };
 use firesteel_master_core::{
     Application, ClusterState, ELASTIC_LEVEL, Explanation, Reasons, shuffle_workers,
@@ -95,8 +95,9 @@ fn driver_was_silent(app: &Application) -> Option<bool> {
 /// need not be the one who may use its storage.
 pub fn shown_spec(spec: &ApplicationSpec) -> v1::ApplicationSpec {
     let mut shown = v1::ApplicationSpec::from(spec);
+    let redaction = Redaction::of(&spec.conf);
     for (name, value) in &mut shown.conf {
-        *value = redacted_value(name, value).into_owned();
+        *value = redaction.value(name, value).into_owned();
     }
     if let Some(program) = &mut shown.program {
         redact_arguments(&mut program.arguments);

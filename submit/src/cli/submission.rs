@@ -63,7 +63,7 @@ pub struct Submission {
     /// Whether it was started as `firesteel`.
     #[arg(skip)]
     pub is_one_command: bool,
-    /// Whether it is submitted to a real YARN, which needs Hadoop's files of settings under any name of the program.
+    /// Whether it is submitted to a real YARN, for which `YARN_CONF_DIR` counts.
     #[arg(skip)]
     pub is_for_yarn: bool,
     /// Set where this is the driver of an application in cluster mode on Kubernetes or YARN.
@@ -156,7 +156,7 @@ pub struct Submission {
 }
 
 impl Submission {
-    /// Whether it reads Spark's and Hadoop's files of settings, and needs no master.
+    /// Whether it reads the variable `MASTER`, and needs no master.
     pub fn follows_spark(&self) -> bool {
         self.spark_command.is_some() || self.is_one_command
     }

@@ -6,7 +6,7 @@ use crate::exit::{Exit, Failure};
 use crate::output::print;
 use crate::settings::Settings;
 use firesteel_common::settings::{ALL, About, CONNECTION, Property, Reader, STORE, datafusion_options};
-use firesteel_common::{property_line, redacted_value};
+use firesteel_common::{Redaction, property_line};
 
 /// Every setting that a submission may have, with what it may be and what it means.
 pub fn list() -> Result<Exit, Failure> {
@@ -34,6 +34,11 @@ pub fn list() -> Result<Exit, Failure> {
 /// What a submission of a script would be made with.
 pub fn show(settings: &Settings, origin: bool) -> Result<Exit, Failure> {
     let all = settings.report.iter().chain(&settings.travelling);
+    let redaction = Redaction::of(&settings.spec.conf);
+    let redacted = |property: &Property| Property {
+        value: redaction.value(&property.key, &property.value).into_owned(),
+        ..property.clone()
+    };
     let shown = all.map(|property| (redacted(property), property));
     print(&match origin {
         true => {
@@ -55,11 +60,6 @@ pub fn show(settings: &Settings, origin: bool) -> Result<Exit, Failure> {
         }
     })?;
     Ok(Exit::Success)
-}
-
-fn redacted(property: &Property) -> Property {
-    let value = redacted_value(&property.key, &property.value).into_owned();
-    Property { value, ..property.clone() }
 }
 
 /// Such a default, read back from a file, would count for every script and program.

@@ -31,8 +31,9 @@ use crate::shadow::ShadowRun;
 use crate::spark_commands::SparkCommand;
 use crate::user;
 use driver::Driver;
+use firesteel_common::protections::{self, Exposure};
 use firesteel_common::settings::{CLUSTER_WAREHOUSE, Property, WORKING_DIRECTORY};
-use firesteel_common::{Authorities, DeployMode, real_spark, redacted_value};
+use firesteel_common::{Authorities, DeployMode, Redaction, real_spark};
 use firesteel_proto::v1::{
     ApplicationState, ApplicationStatus, KillApplicationRequest, SubmitApplicationResponse,
 };
@@ -155,6 +156,12 @@ impl Run {
 
     /// Completes the specification with what is known only now.
     async fn complete(&mut self) -> Result<(), Failure> {
+        let is_open = matches!(self.manager, Manager::Cluster(_)) && self.authorities.is_none();
+        let exposure = if is_open { Exposure::Open } else { Exposure::Closed };
+        if let Some(refusal) = protections::refusal(&self.settings.said, exposure) {
+            return Err(Failure::usage(refusal));
+        }
+
         if let Some(with_keys) = self.for_s3_warehouse.take()
             && (self.settings.spec.conf.values().any(|value| keys::names_s3(value))
                 || keys::names_s3(&self.warehouse().await?))
@@ -320,8 +327,9 @@ impl Run {
             }
         }
         if self.verbose {
+            let redaction = Redaction::of(&self.settings.spec.conf);
             for Property { key, value, origin } in &self.settings.report {
-                let value = redacted_value(key, value);
+                let value = redaction.value(key, value);
                 reporter.note(&format!("{key} = {} ({origin})", display::one_line(&value)));
             }
         }

@@ -42,6 +42,8 @@ pub struct Settings {
     pub spec: ApplicationSpec,
     /// Whether the specification's user is that of `--proxy-user`.
     pub has_proxy_user: bool,
+    /// Whether this submission was given a name, rather than taking its file's or one from the defaults.
+    pub has_own_name: bool,
     pub detach: bool,
     /// `None` unless it is said.
     pub kill_on_exit: Option<bool>,
@@ -160,6 +162,8 @@ pub fn resolve(
     resource: &str,
 ) -> Result<Settings, Failure> {
     let conf = flags.conf.iter().map(|argument| parse_conf(argument)).collect::<Result<Vec<_>, _>>()?;
+    let has_own_name = flags.name.is_some()
+        || conf.iter().chain(&sources.script).any(|said| settings::NAME.about.is_called(&said.key));
     let (file, environment, defaults) = (&sources.file, &sources.environment, &sources.defaults);
     let mut layers = vec![
         sources.script.clone(),
@@ -226,6 +230,7 @@ pub fn resolve(
         security_dir,
         spec,
         has_proxy_user: flags.foreign.proxy_user.is_some(),
+        has_own_name,
         detach: flags.detach,
         kill_on_exit: kill_on_exit.transpose().map_err(Failure::usage)?,
         timeout: flags.timeout,

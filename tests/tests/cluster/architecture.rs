@@ -218,6 +218,12 @@ fn core_is_pure(package: &str, dir: &str) {
         // A checksum, of what it is given.
         "crc32fast",
         "cfg-if",
+        // An application's own pattern for secrets.
+        "regex",
+        "regex-automata",
+        "regex-syntax",
+        "aho-corasick",
+        "memchr",
         "serde",
         "serde_core",
         "serde_derive",

@@ -14,7 +14,7 @@ pub fn run_alone(program: &Path, home: &Path, arguments: &[&str]) -> Run {
     run
 }
 
-fn command_alone(program: &Path, home: &Path) -> Command {
+pub fn command_alone(program: &Path, home: &Path) -> Command {
     let mut command = Command::new(program);
     command.env_clear().envs([("HOME", home), ("TMPDIR", home)]).env("TZ", "UTC");
     command.env("PATH", format!("{}/bin:/usr/bin:/bin", environment().display()));

@@ -80,6 +80,7 @@ mod stores;
 mod streams;
 mod suites;
 mod tables;
+mod team_settings;
 mod tpcds;
 mod tpch;
 mod travel;

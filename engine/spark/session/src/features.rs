@@ -7,7 +7,7 @@ use firesteel_spark_files::format_name;
 use firesteel_spark_plans::Part;
 use firesteel_spark_settings::{Direction, Feature, check_options};
 use firesteel_spark_tree::{
-    Condition, DataType, Expression, Field, GroupKind, Node, Options, SetOperator, Statement,
+    CatalogCommand, Condition, DataType, Expression, Field, GroupKind, Node, Options, SetOperator, Statement,
 };
 
 /// Tells the user of settings that will not do what they do in Spark.
@@ -46,6 +46,12 @@ impl StatementContext<'_> {
             | Statement::OverwritePartitions(_)
             | Statement::Lake(_) => "insert",
             Statement::CreateFunction(_) => "create-function",
+            Statement::DropTable { view: false, .. } => "drop-table",
+            Statement::Query(query)
+                if matches!(query.node, Node::Catalog { command: CatalogCommand::DropTable, .. }) =>
+            {
+                "drop-table"
+            }
             // `SET` has to be able to correct an invalid value.
             _ => return Ok(()),
         };

@@ -211,9 +211,9 @@ impl StatementContext<'_> {
             }
         };
         // Results go into logs, and a catalog's settings have its token.
-        let shown = |(key, value): (String, String)| {
-            (key.clone(), firesteel_common::redacted_value(&key, &value).into_owned())
-        };
+        let redaction = self.session.settings(|settings| firesteel_common::Redaction::of(settings.all()));
+        let shown =
+            |(key, value): (String, String)| (key.clone(), redaction.value(&key, &value).into_owned());
         let (keys, values): (Vec<_>, Vec<_>) = pairs.into_iter().map(shown).unzip();
         Ok(Answer::default().text("key", keys).text("value", values))
     }

@@ -153,7 +153,8 @@ impl Client {
         let seconds =
             request.integer(5).and_then(|seconds| u64::try_from(seconds).ok()).filter(|seconds| *seconds > 0);
         let work = Cursor::of_statement(session.remote.clone(), text.to_owned());
-        let operation = session.add(|| Operation::start(work, seconds.map(Duration::from_secs)))?;
+        let limits = [seconds.map(Duration::from_secs), session.time_limit(text).await?];
+        let operation = session.add(|| Operation::start(work, limits.into_iter().flatten().min()))?;
 
         let is_asynchronous = request.integer(4).is_some_and(|flag| flag != 0);
         if !is_asynchronous {

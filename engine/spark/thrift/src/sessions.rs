@@ -18,6 +18,7 @@ const IDLE_MAX: Duration = Duration::from_secs(4 * 3600);
 const SESSIONS_PER_LOGIN_MAX: usize = 1_000;
 /// PyHive leaves operations open, so beyond this the oldest that has ended is closed.
 const OPERATIONS_PER_SESSION_MAX: usize = 256;
+const QUERY_TIMEOUT: &str = "spark.sql.thriftServer.queryTimeout";
 
 #[derive(Clone)]
 pub struct Login {
@@ -41,6 +42,8 @@ pub struct Session {
     login: Login,
     ends_when_idle: bool,
     last_call: Mutex<Instant>,
+    /// The value of [`QUERY_TIMEOUT`], unless a statement may have changed it.
+    query_timeout: Mutex<Option<String>>,
     /// The oldest first.
     operations: Mutex<Vec<Arc<Operation>>>,
 }
@@ -58,6 +61,22 @@ impl Session {
         let operation = start();
         operations.push(Arc::clone(&operation));
         Ok(operation)
+    }
+
+    /// The session's limit for `statement`. It is cached, because asking for it would slow each short query.
+    pub async fn time_limit(&self, statement: &str) -> Result<Option<Duration>, RemoteError> {
+        let cached = locked(&self.query_timeout).take();
+        let value = match cached {
+            Some(value) => value,
+            None => self.remote.get(QUERY_TIMEOUT).await?,
+        };
+        // Zero and less are no limit.
+        let limit = firesteel_common::parse_duration(&value.to_lowercase()).ok();
+
+        let statement = statement.to_lowercase();
+        let may_change_it = statement.contains("querytimeout") || statement.contains("reset");
+        *locked(&self.query_timeout) = (!may_change_it).then_some(value);
+        Ok(limit)
     }
 
     pub fn operation(&self, id: Uuid) -> Option<Arc<Operation>> {
@@ -146,6 +165,7 @@ impl Sessions {
             login: login.clone(),
             ends_when_idle,
             last_call: Mutex::new(Instant::now()),
+            query_timeout: Mutex::default(),
             operations: Mutex::default(),
         });
         if let Err(error) = session.configure(configuration).await {

@@ -6,9 +6,7 @@ use firesteel_common::settings::{self, Property};
 use firesteel_common::shell::CONSOLE_SCRIPT;
 use firesteel_common::submission::Submission;
 use firesteel_common::text::BYTE_ORDER_MARK;
-use firesteel_common::{
-    ApplicationKind, ApplicationSpec, conf_lines, properties, property_line, redacted_value,
-};
+use firesteel_common::{ApplicationKind, ApplicationSpec, Redaction, conf_lines, properties, property_line};
 use firesteel_proto::v1::SyncStatementsRequest;
 use maud::{Markup, html};
 use url::form_urlencoded;
@@ -157,7 +155,8 @@ impl Form {
         self.is_spark = is_spark(spec);
         conf.remove(settings::DIALECT.about.name);
         conf.remove(HADOOP_USER);
-        conf.retain(|key, value| redacted_value(key, value) == *value);
+        let redaction = Redaction::of(&spec.conf);
+        conf.retain(|key, value| redaction.value(key, value) == *value);
         self.settings = conf.iter().map(|(key, value)| property_line(key, value) + "\n").collect();
     }
 

@@ -20,16 +20,26 @@ pub struct OldValues {
 
 impl OldValues {
     pub fn of(kind: Kind, files: &Files<'_>) -> Self {
+        // Each has a former name, which jobs for Spark 3 use.
         let dates = match kind {
-            Kind::Parquet => "spark.sql.parquet.datetimeRebaseModeInWrite",
-            Kind::Typed(Typed::Avro) => "spark.sql.avro.datetimeRebaseModeInWrite",
+            Kind::Parquet => [
+                "spark.sql.parquet.datetimeRebaseModeInWrite",
+                "spark.sql.legacy.parquet.datetimeRebaseModeInWrite",
+            ],
+            Kind::Typed(Typed::Avro) => [
+                "spark.sql.avro.datetimeRebaseModeInWrite",
+                "spark.sql.legacy.avro.datetimeRebaseModeInWrite",
+            ],
             _ => return Self::default(),
         };
+        let int96 =
+            ["spark.sql.parquet.int96RebaseModeInWrite", "spark.sql.legacy.parquet.int96RebaseModeInWrite"];
         let unit = files.settings.get("spark.sql.parquet.outputTimestampType");
         let is_int96 = kind == Kind::Parquet && unit.is_none_or(|unit| unit.eq_ignore_ascii_case("INT96"));
-        let timestamps = if is_int96 { "spark.sql.parquet.int96RebaseModeInWrite" } else { dates };
-        let refusal = |key: &str, values: &str| {
-            let condition = match files.settings.get(key)?.trim().to_uppercase().as_str() {
+        let timestamps = if is_int96 { int96 } else { dates };
+        let refusal = |keys: [&str; 2], values: &str| {
+            let (key, mode) = keys.into_iter().find_map(|key| Some((key, files.settings.get(key)?)))?;
+            let condition = match mode.trim().to_uppercase().as_str() {
                 "LEGACY" => Condition::unsupported(format!("writing {values} with {key}=LEGACY"))
                     .instead("CORRECTED, for readers other than Spark 2 and old Hive"),
                 "EXCEPTION" => Condition::new(
