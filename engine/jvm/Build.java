@@ -46,6 +46,8 @@ public final class Build {
             new Redirect("sql/connect/DataFrameReader", "jdbc", "[Ljava/lang/String;", "driver/Datasets"),
             new Redirect("sql/connect/Dataset", "groupByKey", "Function1;", "driver/Datasets"),
             new Redirect("sql/connect/Dataset", "reduce", "Function2;", "driver/Datasets"),
+            new Redirect("sql/connect/Dataset", "mapPartitions", "Function1;", "driver/TypedSteps"),
+            new Redirect("sql/connect/Dataset", "filter", "Function1;", "driver/TypedSteps"),
             new Redirect("sql/connect/Dataset", "show", "(IIZ)", "driver/Datasets"),
             new Redirect("sql/connect/KeyValueGroupedDatasetImpl", "aggUntypedWithValueMapFunc", "", "driver/Datasets"),
             new Redirect("sql/connect/KeyValueGroupedDatasetImpl", "extractColumnNamesFromEnc", "", "driver/Datasets"),

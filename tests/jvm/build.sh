@@ -16,7 +16,7 @@ if [ ! -e "$jar" ]; then
     rm -rf "$directory/classes" "$directory"/programs-*.jar
     mkdir "$directory/classes"
     javac -J-XX:TieredStopAtLevel=1 -encoding UTF-8 -proc:none -Xlint:all,-path,-serial,-classfile -Werror -cp "$jars/*" -d "$directory/classes" src/*.java
-    java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$jars/*" scala.tools.nsc.Main -usejavacp -deprecation -Werror -d "$directory/classes" "${scala[@]}" >&2
+    java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$jars/*" scala.tools.nsc.Main -usejavacp -classpath "$directory/classes" -deprecation -Werror -d "$directory/classes" "${scala[@]}" >&2
     jar --create --file "$jar" --main-class Several -C "$directory/classes" .
 fi
 echo "$jar"

@@ -253,3 +253,16 @@ object Streams {
     println(query.recentProgress.map(_.numInputRows).sum)
   }
 }
+
+object DecimalSteps {
+  def main(arguments: Array[String]): Unit = {
+    def prices = Seq("1.5", "2.50").toDS().map(text => (text, BigDecimal(text)))
+    sorted(prices.map(_._2.toString))
+    sorted(prices.filter(_._2.scale == 2).flatMap(price => Seq(price._2 / 3)).map(third => (third * 3).toString))
+    sorted(prices.map(_._2.bigDecimal).filter((price: java.math.BigDecimal) => price.equals(new java.math.BigDecimal("1.5"))))
+    println(prices.map(_._2).reduce(_ + _))
+    sorted(prices.where("_1 = '1.5'").map(_._2.toString))
+    sorted(prices.cache().map(_._2.toString))
+    spark.catalog.clearCache()
+  }
+}
