@@ -55,7 +55,10 @@ impl StatementContext<'_> {
                 return Ok(Output { schema: query.fields(), batches: self.collect(&query)? });
             }
             Statement::CreateView(view) => self.create_view(view).map(|()| done)?,
-            Statement::CreateTable(table) => self.create_table(table).map(|()| done)?,
+            Statement::CreateTable(table) => {
+                self.check_written_not_null(&table)?;
+                self.create_table(table).map(|()| done)?
+            }
             Statement::AlterTable { name, view, change } => {
                 self.alter_table(&name, view, change).map(|()| done)?
             }

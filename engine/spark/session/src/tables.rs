@@ -12,6 +12,8 @@ use firesteel_sources::warehouse::normalized;
 use firesteel_sources::warehouse::{ReplacedTable, says_external};
 use firesteel_spark_tree::{Condition, DataType, Field, Node, Options, SaveMode, TableDefinition};
 
+pub const ENFORCE_NOT_NULL: &str = "spark.sql.fileSource.insert.enforceNotNull";
+
 impl StatementContext<'_> {
     /// `CREATE TABLE`, with a query or without.
     pub fn create_table(&self, mut new: TableDefinition) -> Result<(), Condition> {
@@ -51,6 +53,25 @@ impl StatementContext<'_> {
         }
         self.authorize_creation(&new)?;
         self.create_or_replace(connector, new, None)
+    }
+
+    /// For SQL, where `NOT NULL` is meant; a DataFrame's schema merely has it. Whoever names a format of
+    /// plain files gets what Spark gives: a table that takes NULL.
+    pub(crate) fn check_written_not_null(&self, new: &TableDefinition) -> Result<(), Condition> {
+        if let (None, Some(DataType::Struct(columns)), false) = (&new.format, &new.schema, new.temporary_view)
+            && self.connector_of_new(new)?.name() == self.connectors().files.name()
+        {
+            self.check_not_null(self.format_or_default(None), columns)?;
+        }
+        Ok(())
+    }
+
+    /// Fails for `NOT NULL` in a table of plain files, unless the session has it enforced.
+    pub fn check_not_null(&self, format: &str, columns: &[Field]) -> Result<(), Condition> {
+        match self.functions.conf.flag(ENFORCE_NOT_NULL, false) {
+            true => Ok(()),
+            false => firesteel_spark_settings::check_all_nullable(format, columns),
+        }
     }
 
     /// Only tables of plain files have them.
@@ -249,7 +270,7 @@ impl StatementContext<'_> {
         let conf = &self.functions.conf;
         let mut columns = stored(fields, partition_by);
         for column in &mut columns {
-            if conf.flag("spark.sql.fileSource.insert.enforceNotNull", false)
+            if conf.flag(ENFORCE_NOT_NULL, false)
                 && let Some(declared) = fields.iter().find(|field| field.name == column.name)
             {
                 column.clone_from(declared);

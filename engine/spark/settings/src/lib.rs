@@ -1,6 +1,7 @@
 //! Which of Spark's settings and options are followed, have no effect on results, or are unsupported. Pure; the tables are in `data/`.
 
 mod guard;
+mod lake_features;
 mod options;
 mod releases;
 mod settings;
@@ -8,6 +9,7 @@ mod trigger;
 mod values;
 
 pub use guard::Guard;
+pub use lake_features::{USE_DELTA, check_all_nullable, check_no_lake_options, check_no_lake_properties};
 pub use options::{Direction, FORMATS, FormatOption, check_options, check_overwrite_options};
 pub use releases::release_defaults;
 pub use settings::{Setting, warning};

@@ -24,7 +24,8 @@ use firesteel_spark_session::connector::{
     Connector, ReadRequest, Sink, SinkRequest, SinkSupport, SourceDefinition, SourceRequest, SparkTable,
     WriteRequest,
 };
-use firesteel_spark_tree::{Condition, Options, SaveMode, TableChange, TableDefinition};
+use firesteel_spark_settings::{check_no_lake_options, check_no_lake_properties};
+use firesteel_spark_tree::{Condition, MetadataChange, Options, SaveMode, TableChange, TableDefinition};
 use firesteel_state::OutputMode;
 use firesteel_stream::Timeline;
 use std::sync::Arc;
@@ -41,6 +42,7 @@ impl Connector for FileConnector {
     }
 
     fn read(&self, names: &Names<'_>, request: &ReadRequest<'_>) -> Result<Rows, Condition> {
+        check_no_lake_options(names.cx.format_or_default(request.format), request.options)?;
         names.bound_files(request).or_else(|error| {
             let is_parquet = names.cx.format_or_default(request.format).eq_ignore_ascii_case("parquet");
             let may_be_delta = is_parquet && error.name == "UNSUPPORTED_FEATURE";
@@ -56,6 +58,7 @@ impl Connector for FileConnector {
         request: WriteRequest,
     ) -> Result<(), Condition> {
         cx.check_format(format)?;
+        write::check_given_options(format, &request)?;
         let path = cx.data_path(required_path(path)?)?;
         let at_risk = write::partitions_at_risk(cx, &path, &request);
         write::write_files(
@@ -80,6 +83,10 @@ impl Connector for FileConnector {
     ) -> Result<(), Condition> {
         cx.check_no_transaction("CREATE TABLE")?;
         check_no_transforms(&new)?;
+        let format = cx.format_or_default(new.format.as_deref());
+        check_no_lake_options(format, &new.options)?;
+        check_no_lake_properties(format, &new.properties)?;
+
         if new.query.is_none() {
             return create::declare(cx, new);
         }
@@ -107,6 +114,9 @@ impl Connector for FileConnector {
         if !is_built_in(&request.format) {
             return Err(request.unsupported());
         }
+        if request.table.is_none() {
+            check_no_lake_options(&request.format, &request.options.0)?;
+        }
         let path = cx.data_path(request.required_path()?)?;
         stream_source::define(
             cx,
@@ -128,6 +138,7 @@ impl Connector for FileConnector {
         _: &str,
         timeline: &Timeline,
     ) -> Result<Box<dyn Sink>, Condition> {
+        check_no_lake_options(&request.format, &request.options.0)?;
         if let Some(name) = &request.table
             && let Some(table) = cx.find_stored(name)?
         {
@@ -143,16 +154,24 @@ impl Connector for FileConnector {
 
 struct FileTable(Table);
 
+impl FileTable {
+    fn format(&self) -> &str {
+        self.0.files().map_or("", |files| &files.format)
+    }
+}
+
 impl SparkTable for FileTable {
     fn entry(&self) -> &Table {
         &self.0
     }
 
     fn scan(&self, names: &Names<'_>, options: &Options) -> Result<Rows, Condition> {
+        check_no_lake_options(self.format(), options)?;
         scan::scan_table(names, &self.0, options)
     }
 
     fn write(&self, cx: &StatementContext<'_>, request: WriteRequest) -> Result<(), Condition> {
+        write::check_given_options(self.format(), &request)?;
         write::insert(cx, &self.0, request)
     }
 
@@ -164,6 +183,15 @@ impl SparkTable for FileTable {
     }
 
     fn alter(&self, cx: &StatementContext<'_>, change: TableChange) -> Result<(), Condition> {
+        match &change {
+            TableChange::Metadata(MetadataChange::SetProperties(new)) => {
+                check_no_lake_properties(self.format(), new)?;
+            }
+            TableChange::AddColumns(added) => {
+                cx.check_not_null(self.format(), &Vec::from_iter(added.iter().map(|new| new.field.clone())))?;
+            }
+            _ => {}
+        }
         cx.alter_entry(&self.0, change)
     }
 }

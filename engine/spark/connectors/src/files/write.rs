@@ -14,8 +14,8 @@ use firesteel_spark_session::connector::{ColumnMatch, WriteMode, WriteRequest};
 use firesteel_spark_session::directory::Directory;
 use firesteel_spark_session::inserts::arity;
 use firesteel_spark_session::{Query, StatementContext};
-use firesteel_spark_settings::Direction;
-use firesteel_spark_tree::{Condition, Expression, Field, Literal};
+use firesteel_spark_settings::{Direction, check_no_lake_options, check_overwrite_options};
+use firesteel_spark_tree::{Condition, Expression, Field, Literal, SaveMode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -31,6 +31,17 @@ pub struct Destination<'a> {
 impl<'a> Destination<'a> {
     pub fn directory(path: &'a str) -> Self {
         Self { path, replaced: Vec::new(), change: None, is_one_partition: false }
+    }
+}
+
+/// Checks the options that the statement itself gives, and not those that its table has stored.
+pub fn check_given_options(format: &str, request: &WriteRequest) -> Result<(), Condition> {
+    check_no_lake_options(format, &request.options)?;
+    match request.mode.save_mode() {
+        SaveMode::Overwrite => {
+            check_overwrite_options(&firesteel_spark_files::format_name(format), &request.options)
+        }
+        _ => Ok(()),
     }
 }
 

@@ -311,6 +311,11 @@ pub fn like(
         }
     }
 
+    // That a view's column has no NULL is no constraint that anybody has declared.
+    if like.is_view() {
+        columns = crate::tables::stored(&columns, &[]);
+    }
+
     let mut new = TableDefinition {
         schema: Some(DataType::Struct(columns)),
         is_hive_serde: new.is_hive_serde || new.format.is_none() && like.is_hive_serde(),

@@ -569,7 +569,8 @@ impl<'a> Names<'a> {
             return Err(Condition::unsupported(format!(
                 "an earlier version of `{}`, which is no lake table,",
                 table.name
-            )));
+            ))
+            .instead("USING delta, or spark.sql.sources.default=delta"));
         }
         let (schema, mut binding) = match known {
             Some(known) => (known.table.schema.clone(), known.binding),

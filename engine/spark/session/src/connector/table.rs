@@ -117,7 +117,8 @@ impl SparkTable for Table {
 pub fn unsupported_operation(table: &Table, operation: &str) -> Condition {
     let message = format!(
         "`{}` is no lake table, and has no {operation}; write it anew with INSERT OVERWRITE, or copy it \
-         with CREATE TABLE … USING delta AS SELECT",
+         with CREATE TABLE … USING delta AS SELECT. With spark.sql.sources.default=delta, a new table \
+         without a format is a lake table",
         table.name
     );
     Condition::new("UNSUPPORTED_FEATURE.TABLE_OPERATION", "0A000", message)
