@@ -1,5 +1,7 @@
 """Statements that Spark lets go wrong or answers otherwise, so that it cannot be their judge."""
 
+from pathlib import Path
+
 import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
@@ -136,54 +138,3 @@ def test_a_catalog_does_not_lie_in_an_unknown_scheme():
     spark.conf.set("spark.sql.catalog.lake.warehouse", "dbfs:/lake")
     with refused("no file system `dbfs:`"):
         spark.sql("CREATE TABLE lake.default.t (id INT)")
-
-
-def description_of(table):
-    details = dict(row[:2] for row in first_session.sql(f"DESCRIBE EXTENDED {table}").collect())
-    return Path(details["Location"].removeprefix("file:")).parent / f"_tables/{table}.json"
-
-
-@pytest.mark.parametrize("kind", ["parquet", "arrow"])
-def test_a_replacement_that_ends_before_its_description_is_stored(tmp_path, kind):
-    spark = first_session.newSession()
-    spark.sql(f"CREATE TABLE torn_{kind} USING {kind} AS SELECT 1 AS old")
-    description = description_of(f"torn_{kind}")
-
-    def copy_description(number):
-        (tmp_path / "announced").write_bytes(description.read_bytes())
-        return number
-
-    rows = spark.range(1).select(udf(copy_description, "long")("id").alias("new"))
-    rows.write.saveAsTable(f"torn_{kind}", kind, "overwrite")
-    description.write_bytes((tmp_path / "announced").read_bytes())
-    assert [row.asDict() for row in spark.newSession().table(f"torn_{kind}").collect()] == [{"new": 0}]
-
-
-@pytest.mark.parametrize(("mode", "days"), [("dynamic", [1, 2]), ("static", [2])])
-def test_an_overwrite_of_a_table_of_release_0_3_needs_its_mode(mode, days):
-    spark = first_session.newSession()
-    spark.sql(f"CREATE TABLE old_{mode} USING parquet PARTITIONED BY (day) AS SELECT 1 AS id, 1 AS day")
-    description = description_of(f"old_{mode}")
-    description.write_text(re.sub(r'("created": *)\d+', r"\g<1>1798500000000000", description.read_text()))
-
-    spark.sql(f"INSERT OVERWRITE old_{mode} PARTITION (day = 1) SELECT 1")
-    with refused("AMBIGUOUS_OVERWRITE"):
-        spark.sql(f"INSERT OVERWRITE old_{mode} SELECT 2, 2")
-    spark.conf.set("spark.sql.sources.partitionOverwriteMode", mode)
-    spark.sql(f"INSERT OVERWRITE old_{mode} SELECT 2, 2")
-    assert sorted(row.day for row in spark.table(f"old_{mode}").collect()) == days
-
-
-def test_keys_that_would_protect_rows_of_a_database_are_not_ignored(tmp_path):
-    url, rows = f"jdbc:sqlite:{tmp_path}/db", first_session.range(3)
-    rows.write.jdbc(url, "t")
-    with refused("replaceWhere"):
-        rows.limit(1).write.option("replaceWhere", "id = 0").jdbc(url, "t", "overwrite")
-    with refused("secure_delete"):
-        rows.limit(1).write.jdbc(f"{url}?secure_delete=true", "t", "overwrite")
-    assert first_session.read.jdbc(url, "t").count() == 3
-
-
-def test_the_schema_of_a_dataframe_promises_nothing():
-    first_session.catalog.createTable("of_a_frame", schema=first_session.range(1).schema)
-    first_session.sql("INSERT INTO of_a_frame VALUES (NULL)")

@@ -13,6 +13,8 @@ if TYPE_CHECKING:
     from firesteel.context import SparkContext
 
 BRACES = re.compile(r"(?<!\\)\{([^{}]*)\}")
+# The engine refuses a scheme that it does not know. Here it would become a directory.
+SCHEME = re.compile(r"hdfs:|dbfs:|[a-zA-Z][a-zA-Z0-9+.-]*:[/\\]")
 
 
 class File(NamedTuple):
@@ -42,7 +44,7 @@ def split(paths: str) -> list[str]:
 def is_in_store(ctx: SparkContext, path: str) -> bool:
     """A path without a scheme is on `fs.defaultFS`."""
     remote = [one for one in split(path) if not one.startswith("file:")]
-    if any("://" in one or one.startswith("hdfs:") for one in remote):
+    if any("://" in one or SCHEME.match(one) for one in remote):
         return True
 
     return bool(remote) and not default_file_system(ctx._session).startswith("file:")

@@ -17,6 +17,7 @@ use datafusion::error::DataFusionError;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_common::hadoop;
 use firesteel_sources::authorization::{self, Privilege};
+use firesteel_sources::files::scheme::{SchemeError, check_not_mistaken_for_local};
 use firesteel_spark_files::{Files, Scan};
 use firesteel_spark_functions as functions;
 use firesteel_spark_plans::Resolved;
@@ -324,6 +325,7 @@ impl<'a> StatementContext<'a> {
             );
             return Err(Condition::new("INVALID_LOCATION", "42K05", message));
         }
+        check_not_mistaken_for_local(path).map_err(invalid_location)?;
 
         // The result may come here again.
         let absolute = self.absolute(path);
@@ -370,6 +372,10 @@ impl<'a> StatementContext<'a> {
             Box::pin(async move { stream.await?.try_collect().await })
         }
     }
+}
+
+pub(crate) fn invalid_location(error: SchemeError) -> Condition {
+    Condition::new("INVALID_LOCATION", "42K05", error.to_string())
 }
 
 fn function_session(settings: &Settings, now: i64, user: String, database: String) -> functions::Session {

@@ -5,9 +5,10 @@ use crate::catalog::{
     same_kind,
 };
 use crate::connector::Connector;
-use crate::context::StatementContext;
+use crate::context::{StatementContext, invalid_location};
 use firesteel_common::warehouse::UNDROP_DAYS;
 use firesteel_sources::catalog::{HIVE_SERDE, TableFiles, TableKind, TableMetadata};
+use firesteel_sources::files::scheme::check_scheme;
 use firesteel_sources::warehouse::normalized;
 use firesteel_sources::warehouse::{ReplacedTable, says_external};
 use firesteel_spark_tree::{Condition, DataType, Field, Node, Options, SaveMode, TableDefinition};
@@ -302,6 +303,7 @@ impl StatementContext<'_> {
     /// A path that means the same to every application.
     pub fn location(&self, path: &str) -> Result<String, Condition> {
         let path = self.data_path(path)?;
+        check_scheme(&path).map_err(invalid_location)?;
         let local = path.strip_prefix("file:").unwrap_or(&path);
         if local.starts_with('/') || path.contains("://") {
             return Ok(path);

@@ -14,6 +14,7 @@ pub mod listing;
 pub mod pinned;
 pub mod ranges;
 pub mod read_ahead;
+pub mod scheme;
 pub mod source;
 mod stream_log;
 pub mod version;

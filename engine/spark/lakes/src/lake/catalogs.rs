@@ -5,6 +5,7 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_common::hadoop;
 use firesteel_lake::{CatalogAdapter, FileIO, LakeCatalog, LakeFormat, Properties};
 use firesteel_sources::catalog::{Catalog, DEFAULT_CATALOG};
+use firesteel_sources::files::scheme::check_not_mistaken_for_local;
 use firesteel_spark_tree::Condition;
 use std::sync::Arc;
 
@@ -70,14 +71,19 @@ pub fn open_catalog(
     }
 
     // A relative path starts where the application was submitted.
-    let absolute = |path: &str| match (
-        settings.get("firesteel.submit.workingDirectory"),
-        path.strip_prefix("file:").unwrap_or(path),
-    ) {
-        (Some(directory), relative) if !relative.starts_with('/') && !path.contains("://") => {
-            super::location(&format!("{directory}/{relative}"))
+    let absolute = |path: &str| {
+        let qualified = hadoop::qualified(settings, path).filter(|_| path.contains(':'));
+        let path = qualified.as_deref().unwrap_or(path);
+        check_not_mistaken_for_local(path)
+            .map_err(|error| Condition::new("INVALID_LOCATION", "42K05", error.to_string()))?;
+
+        let relative = path.strip_prefix("file:").unwrap_or(path);
+        match settings.get("firesteel.submit.workingDirectory") {
+            Some(directory) if !relative.starts_with('/') && !path.contains("://") => {
+                super::location(&format!("{directory}/{relative}"))
+            }
+            _ => super::location(path),
         }
-        _ => super::location(path),
     };
 
     if let Some(file) = properties

@@ -52,7 +52,11 @@ impl StatementContext<'_> {
     fn check_hive_settings(&self, has_metastore: bool) -> Result<(), Condition> {
         let given = self.functions.conf.all();
         let uses_hive = given.get("spark.sql.catalogImplementation").is_none_or(|kind| kind == "hive");
-        let names_warehouse = given.contains_key(firesteel_sources::warehouse::WAREHOUSE_DIR);
+        let warehouse = given.get(firesteel_sources::warehouse::WAREHOUSE_DIR);
+        let names_warehouse = warehouse.is_some();
+        if let Some(directory) = warehouse.filter(|_| !has_metastore) {
+            self.data_path(directory)?;
+        }
 
         let scopes = [
             ("metastore", uses_hive),
