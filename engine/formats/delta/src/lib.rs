@@ -12,6 +12,7 @@ mod log;
 mod manifest;
 pub mod properties;
 pub mod protocol;
+mod purge;
 mod row_tracking;
 pub mod schema;
 mod shallow_clone;

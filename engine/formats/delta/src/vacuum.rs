@@ -2,7 +2,7 @@
 
 use crate::actions::DeletionVectorDescriptor;
 use crate::schema::DeltaSchema;
-use crate::{CHANGE_DIRECTORY, DeltaError, DeltaLog, Result, now_ms, protocol};
+use crate::{Action, CHANGE_DIRECTORY, DeltaError, DeltaLog, Result, Snapshot, now_ms, protocol};
 use firesteel_lake::orphans::{TableDirectory, is_hidden};
 use firesteel_sources::files::deletion_vector::DeletionVector;
 use futures::TryStreamExt;
@@ -26,6 +26,26 @@ impl DeltaLog {
         }
     }
 
+    /// The change files and removed files of the commits between these times.
+    async fn released_between(&self, latest: &Snapshot, from_ms: i64, to_ms: i64) -> Result<Vec<Path>> {
+        let mut times = self.timestamps(latest).await?;
+        times.retain(|_, time| (from_ms..=to_ms).contains(time));
+        let Some((first, last)) = times.keys().next().zip(times.keys().last()) else { return Ok(Vec::new()) };
+
+        let releases = |action: &Action| action.cdc.is_some() || action.remove.is_some();
+        let mut paths = Vec::new();
+        for commit in self.commits(&times, *first..=*last, releases).await? {
+            for file in commit.actions.iter().flat_map(|action| &action.cdc) {
+                paths.push(self.resolve(&file.path)?);
+            }
+            for file in commit.actions.iter().flat_map(|action| &action.remove) {
+                paths.push(self.resolve(&file.path)?);
+                paths.extend(self.deletion_vector_path(file.deletion_vector.as_ref())?);
+            }
+        }
+        Ok(paths)
+    }
+
     /// The files below the table that can go, if removed ones are kept so long.
     pub async fn unreferenced(&self, retention_ms: i64) -> Result<Vec<Path>> {
         // The files are listed first, so the snapshot knows each one that was committed by then.
@@ -42,6 +62,11 @@ impl DeltaLog {
             let paths = if file.deletion_timestamp > Some(cutoff) { &mut needed } else { &mut expired };
             paths.insert(self.resolve(&file.path)?);
             paths.extend(self.deletion_vector_path(file.deletion_vector.as_ref())?);
+        }
+        // A snapshot knows no change files, and a checkpoint forgets old tombstones. Only their commits
+        // tell such files from those of a running write.
+        if retention_ms < UNCOMMITTED_MS {
+            expired.extend(self.released_between(&snapshot, now_ms() - 2 * UNCOMMITTED_MS, cutoff).await?);
         }
 
         let is_old = |file: &ObjectMeta| {

@@ -2,14 +2,17 @@
 
 use crate::error::{damaged, invalid, storage};
 use crate::{Attempt, Result, avro};
+use arrow::datatypes::Schema;
 use bytes::Bytes;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_sources::directory::{Created, DiskStorage, ObjectStorage, Storage};
 use firesteel_types::Condition;
 use futures::TryStreamExt;
-use object_store::ObjectMeta;
 use object_store::path::Path;
+use object_store::{ObjectMeta, ObjectStoreExt};
+use parquet::arrow::parquet_to_arrow_schema;
+use parquet::file::metadata::ParquetMetaDataReader;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -87,6 +90,25 @@ impl FileIO {
         self.find(address).await?.ok_or_else(|| {
             damaged(address, "the file is missing; it may have expired, or the table was moved")
         })
+    }
+
+    /// The columns of a Parquet file of this size, from its footer.
+    pub async fn parquet_schema(&self, address: &str, size: u64) -> Result<Schema> {
+        const TAIL_BYTES: u64 = 8;
+        let location = Location::parse(address)?;
+        let store = self.0.object_store(&location.store).map_err(|error| storage(error.strip_backtrace()))?;
+        let no_footer = || damaged(address, "it has no Parquet footer");
+
+        let end = size.checked_sub(TAIL_BYTES).ok_or_else(no_footer)?;
+        let tail = store.get_range(&location.path, end..size).await.map_err(storage)?;
+        let length = tail.strip_suffix(b"PAR1").and_then(|length| length.try_into().ok());
+        let start = length.and_then(|length| end.checked_sub(u32::from_le_bytes(length).into()));
+        let footer =
+            store.get_range(&location.path, start.ok_or_else(no_footer)?..end).await.map_err(storage)?;
+
+        ParquetMetaDataReader::decode_schema(&footer)
+            .and_then(|schema| parquet_to_arrow_schema(&schema, None))
+            .map_err(|error| damaged(address, error))
     }
 
     pub async fn read_avro(&self, address: &str) -> Result<Vec<avro::Value>> {

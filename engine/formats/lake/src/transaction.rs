@@ -114,7 +114,7 @@ impl Transaction {
 
     /// Whether the rows stay the same.
     pub fn is_compaction(&self) -> bool {
-        self.operation == "OPTIMIZE"
+        matches!(self.operation, "OPTIMIZE" | "REORG")
     }
 
     pub fn add(&mut self, files: Vec<DataFile>) {

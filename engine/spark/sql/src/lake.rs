@@ -37,6 +37,11 @@ impl Parser<'_> {
                 false => Vec::new(),
             };
             LakeStatement::Maintain(TableMaintenance::Optimize { table, partitions, order_by })
+        } else if self.take_all(&["REORG", "TABLE"]) {
+            let (table, partitions) = (self.table_or_path()?, self.condition_after("WHERE")?);
+            self.expect("APPLY")?;
+            self.in_brackets(|p| p.expect("PURGE"))?;
+            LakeStatement::Maintain(TableMaintenance::Purge { table, partitions })
         } else if self.take("VACUUM") {
             self.vacuum()?
         } else if self.take("RESTORE") {

@@ -60,6 +60,11 @@ pub enum TableMaintenance {
         partitions: Option<Expression>,
         order_by: Vec<Vec<String>>,
     },
+    /// `REORG TABLE … APPLY (PURGE)`
+    Purge {
+        table: Vec<String>,
+        partitions: Option<Expression>,
+    },
     Vacuum {
         table: Vec<String>,
         retain_hours: Option<f64>,
@@ -90,6 +95,7 @@ impl TableMaintenance {
     pub fn keyword(&self) -> &'static str {
         match self {
             Self::Optimize { .. } => "OPTIMIZE",
+            Self::Purge { .. } => "REORG",
             Self::Vacuum { .. } => "VACUUM",
             Self::Restore { .. } => "RESTORE",
             Self::Generate { .. } => "GENERATE",
@@ -98,6 +104,7 @@ impl TableMaintenance {
 
     pub fn table(&self) -> &[String] {
         let (Self::Optimize { table, .. }
+        | Self::Purge { table, .. }
         | Self::Vacuum { table, .. }
         | Self::Restore { table, .. }
         | Self::Generate { table, .. }) = self;

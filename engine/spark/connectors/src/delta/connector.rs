@@ -17,7 +17,7 @@ use crate::row_level::{self, RowLevelError, Target};
 use crate::write_options::{check_no_transforms, flag, required_path};
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_delta::schema::DeltaSchema;
-use firesteel_delta::{Delta, FORMAT};
+use firesteel_delta::{Delta, DeltaTable, FORMAT};
 use firesteel_sources::catalog::{Catalog, DEFAULT_CATALOG, Properties, TableFiles, TableKind};
 use firesteel_spark_lakes::delta::path_of;
 use firesteel_spark_lakes::lake::{OpenTable, SparkFormat};
@@ -331,6 +331,13 @@ impl SparkTable for DeltaEntry {
                 parameters.insert("zOrderBy", serde_json::Value::from_iter(keys).to_string());
                 parameters.extend(partitions.is_none().then(|| ("predicate", "[]".to_owned())));
                 row_level::optimize(cx, Target::new(&self.0, lake), &path, partitions, order_by)
+            }
+            TableMaintenance::Purge { partitions, .. } => {
+                let path = check_optimize(cx, &self.0, partitions.as_ref(), &[])?;
+                let lake = begin(cx, self.0.location(), "REORG")?;
+                let outdated = cx.wait(DeltaTable::of(&lake.open.table)?.files_with_dropped_columns())??;
+                let outdated = outdated.into_iter().collect();
+                row_level::purge(cx, Target::new(&self.0, lake), &path, partitions, outdated)
             }
             TableMaintenance::Vacuum { retain_hours, is_dry_run, .. } => {
                 vacuum(cx, &self.0, retain_hours, is_dry_run)

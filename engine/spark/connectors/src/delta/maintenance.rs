@@ -34,8 +34,7 @@ pub fn check_optimize(
         let columns = stored.schema.iter().filter(|column| stored.partition_by().contains(&column.name));
         cx.resolve(&filter(trees::without_rows(columns.cloned().collect()), holds.clone())).map_err(
             |error| {
-                let message =
-                    format!("the condition of OPTIMIZE can only name partition columns. {}", error.message);
+                let message = format!("this condition can only name partition columns. {}", error.message);
                 Condition::new("DELTA_NON_PARTITION_COLUMN_REFERENCE", "42P10", message)
             },
         )?;

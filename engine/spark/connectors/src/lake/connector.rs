@@ -288,6 +288,9 @@ impl SparkTable for LakeEntry {
                 order_by,
             ),
             TableMaintenance::Restore { version, .. } => restore_lake(cx, &open, &version),
+            TableMaintenance::Purge { .. } => {
+                Err(Condition::unsupported("REORG for another format than Delta").instead("OPTIMIZE"))
+            }
             TableMaintenance::Generate { .. } => {
                 Err(Condition::unsupported("GENERATE for another format than Delta"))
             }

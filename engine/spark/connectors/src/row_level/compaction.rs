@@ -28,13 +28,15 @@ pub struct Compaction {
     pub strategy: CompactionStrategy,
 }
 
-#[derive(Default, Clone, Copy, PartialEq, Eq)]
+#[derive(Default, Clone, PartialEq, Eq)]
 pub enum CompactionStrategy {
     /// As few files as can be, without deleted rows.
     #[default]
     BinPack,
     /// For one that runs again and again: it rewrites a row only a few times in all.
     SizeTiered,
+    /// Only the files with deleted rows, and those with these indexes.
+    Purge(BTreeSet<usize>),
 }
 
 /// A size-tiered compaction leaves a file with fewer deleted rows alone.
@@ -62,7 +64,29 @@ pub fn optimize(
         order_by,
         ..Compaction::default()
     };
-    let Compacted { considered, removed, added } = compact(cx, table, &how)?;
+    compact_with_metrics(cx, table, path, &how)
+}
+
+/// `REORG TABLE … APPLY (PURGE)`. `outdated` are the indexes of the files that have dropped columns.
+pub fn purge(
+    cx: &StatementContext<'_>,
+    table: Target,
+    path: &str,
+    partitions: Option<Expression>,
+    outdated: BTreeSet<usize>,
+) -> Result<Output, Condition> {
+    let strategy = CompactionStrategy::Purge(outdated);
+    let how = Compaction { filter: partitions, least_files: 1, strategy, ..Compaction::default() };
+    compact_with_metrics(cx, table, path, &how)
+}
+
+fn compact_with_metrics(
+    cx: &StatementContext<'_>,
+    table: Target,
+    path: &str,
+    how: &Compaction,
+) -> Result<Output, Condition> {
+    let Compacted { considered, removed, added } = compact(cx, table, how)?;
     let metrics = json!({
         "numFilesAdded": added.len(),
         "numFilesRemoved": removed.len(),
@@ -95,8 +119,12 @@ pub fn compact(cx: &StatementContext<'_>, table: Target, how: &Compaction) -> Re
         considered = rewrite.numbers::<1>(&files)?.into_iter().map(|[file]| file as usize).collect();
     }
     let bytes_max = how.target_bytes.map_or_else(|| transaction.target_file_bytes(cx), Ok)?;
-    if how.strategy == CompactionStrategy::SizeTiered {
-        considered = worth_rewriting(&rewrite, &considered, bytes_max)?;
+    match &how.strategy {
+        CompactionStrategy::BinPack => {}
+        CompactionStrategy::SizeTiered => considered = worth_rewriting(&rewrite, &considered, bytes_max)?,
+        CompactionStrategy::Purge(outdated) => {
+            considered.retain(|at| rewrite.files[*at].has_deletes || outdated.contains(at));
+        }
     }
     let bins = bins(&rewrite, &considered, bytes_max, how.least_files)?;
     let compacted = bins.concat();

@@ -10,7 +10,7 @@ pub mod rewrite;
 mod row_changes;
 pub mod trees;
 
-pub use compaction::{Compacted, Compaction, CompactionStrategy, compact, optimize};
+pub use compaction::{Compacted, Compaction, CompactionStrategy, compact, optimize, purge};
 pub use errors::RowLevelError;
 pub use rewrite::Rewrite;
 pub use row_changes::{change_rows, delete_rows, truncate};
