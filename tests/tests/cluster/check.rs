@@ -41,6 +41,12 @@ spark.read.format("libsvm").load("a.txt").write.format("hive").saveAsTable("t")
 spark.read.option("haeder", True).csv("a.csv")  # => warning header
 spark.read.format("delta").option("basePath", "/").load("t")  # => refused basePath
 spark.readStream.format("kafka").option("subscribe", "t").load().writeStream.format("console").start()
+df.write.mode("overwrite").option("replaceWhere", f"d = {day}").saveAsTable("t")  # => refused sources.default=delta
+df.write.option("txnAppId", "load").parquet("t")  # => refused sources.default=delta
+df.write.format("delta").option("replaceWhere", f"d = {day}").save(f"s3://bucket/{name}")
+df.write.parquet(f"dbfs:/mnt/exports/{day}")  # => refused dbfs:
+spark.read.csv(["a.csv", "s3:/bucket/t"])  # => refused two slashes
+df.writeStream.format("delta").start("t", checkpointLocation="dbfs:///c")  # => refused dbfs:
 spark.read.jdbc(f"jdbc:oracle:thin:scott/hunter2@{host}", "t")  # => warning jdbc:oracle
 spark.read.jdbc(f"jdbc:postgresql://{host}/shop", "t")
 
@@ -60,6 +66,13 @@ const SQL: &str = "
 CREATE FUNCTION in_sql(n INT) RETURN n;
 CREATE TABLE t (a INT) USING iceberg PARTITIONED BY (bucket(4, a));
 CREATE TABLE u (a INT) USING bigquery; -- => refused bigquery
+CREATE TABLE strict (a INT NOT NULL); -- => refused sources.default=delta
+CREATE TABLE kept (a INT) TBLPROPERTIES (delta.appendOnly = true); -- => refused sources.default=delta
+CREATE TABLE plain (a INT NOT NULL) USING parquet;
+DELETE FROM plain; -- => refused sources.default=delta
+DELETE FROM t;
+CREATE TABLE o (a INT) USING delta LOCATION 'dbfs:/mnt/prod/orders'; -- => refused dbfs:
+SELECT * FROM delta.`dbfs:/mnt/prod/orders`; -- => refused dbfs:
 SELECT * FROM range(3) LATERAL VIEW explode(array(1)) AS x
 WHERE day = '${day}' -- => unknown put together
   AND java_method('a', 'b') = 1; -- => refused java_method

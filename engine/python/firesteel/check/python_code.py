@@ -29,6 +29,11 @@ NOT_OPTIONS = {
     "properties",
 }
 LAST_METHODS = {*FORMAT_METHODS, "load", "save", "saveAsTable", "start", "toTable"}
+PATH_METHODS = LAST_METHODS - {"jdbc", "saveAsTable", "toTable"}
+PATH_OPTIONS = {"path", "checkpointlocation", "basepath"}
+RDD_PATH_METHODS = {"textFile", "wholeTextFiles", "binaryFiles", "saveAsTextFile", "setCheckpointDir"}
+# Whether a format takes these does not depend on their values, which are mostly computed.
+ANY_VALUE_OPTIONS = {"replacewhere", "txnappid", "txnversion", "versionasof", "timestampasof"}
 SETTERS = {"set", "config", "setConf", "setIfMissing"}
 SETTING = re.compile(r"(spark|fs|hive|dfs|mapreduce|mapred|hadoop)\.[\w.-]+")
 SESSION_NAME = re.compile(r"spark|session|context|getOrCreate", re.IGNORECASE)
@@ -188,6 +193,10 @@ class _Scanner:
         if names[0] == "pyspark" and all(link.call is None for link in links[:-1]):
             self._use(node, "call", names)
         self._jvm(node, links)
+        if names[-1] in RDD_PATH_METHODS and first:
+            self._path(first)
+        elif names[-2:] == ["DeltaTable", "forPath"] and len(node.args) > 1:
+            self._path(node.args[1])
 
         if names[-1] == "sql" and len(names) > 1 and (first or node.keywords):
             # Another object's `sql` may be a wrapper that fills in names, or another engine.
@@ -251,22 +260,37 @@ class _Scanner:
         named = [call.args[0] for name, call in steps if name == "format" and call.args]
         named += [keyword.value for keyword in node.keywords if keyword.arg == "format"]
         last = links[-1].name
-        format_name = last if last in FORMAT_METHODS else self._literal(named[-1]) if named else "parquet"
-        if format_name is None:
+        format_name = last if last in FORMAT_METHODS else self._literal(named[-1]) if named else None
+        is_write = links[start].name in WRITERS
+        options = list(self._options(steps, is_write))
+
+        paths = [keyword.value for keyword in node.keywords if keyword.arg in ("path", "paths")]
+        paths += [value for name, value in options if name.lower() in PATH_OPTIONS]
+        paths += node.args if last == "parquet" and not is_write else node.args[:1] if last in PATH_METHODS else []
+        for path in paths:
+            self._path(path)
+
+        if named and format_name is None:
             self._unknown(node, "the format is chosen while the job runs")
             return
 
-        is_write = links[start].name in WRITERS
         is_stream = {**READERS, **WRITERS}[links[start].name]
         fields = {"kind": "source", "format": format_name, "is_write": is_write, "is_stream": is_stream}
         format_calls = [call for name, call in steps if name == "format"]
         self._ask(format_calls[-1] if format_calls else node, **fields, options={})
 
-        # Without a format, a table has its own.
-        if named or last in FORMAT_METHODS:
-            for name, value_node in self._options(steps, is_write):
-                if (value := self._literal(value_node)) is not None:
-                    self._ask(value_node, **fields, options={name: value})
+        for name, value_node in options:
+            if (value := self._literal(value_node)) is not None:
+                self._ask(value_node, **fields, options={name: value})
+            elif name.lower() in ANY_VALUE_OPTIONS:
+                self._ask(value_node, **fields, options={name: ""})
+
+    def _path(self, node: ast.expr) -> None:
+        """Only the beginning counts, so the rest may be computed."""
+        given = self._resolved(node)
+        for path in given.elts if isinstance(given, (ast.List, ast.Tuple)) else [node]:
+            if ":" in (start := self._text(path).value.partition(PLACEHOLDER)[0]):
+                self._ask(path, kind="path", path=start)
 
     def _options(self, steps: list[tuple[str, ast.Call]], is_write: bool) -> Iterator[tuple[str, ast.expr]]:
         for method, call in steps:

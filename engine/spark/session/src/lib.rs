@@ -54,6 +54,6 @@ pub use firesteel_operators::UpdateOwner;
 pub use in_driver::InDriver;
 pub use script::{Batches, ScriptFault, ScriptSession};
 pub use session::{Registered, Session};
-pub use statements::Output;
+pub use statements::{Output, target_name};
 pub use stream_status::{BatchStatus, PartitionLag, StreamEvent, StreamHistory, StreamStatus, StreamTotals};
 pub use tables::stored as stored_schema;

@@ -237,7 +237,7 @@ impl StatementContext<'_> {
 }
 
 /// The name of the table below a target's aliases.
-pub(crate) fn target_name(target: &Relation) -> Result<&[String], Condition> {
+pub fn target_name(target: &Relation) -> Result<&[String], Condition> {
     match &target.node {
         Node::Table { name, .. } => Ok(name),
         Node::Alias { input, columns, .. } if columns.is_empty() => target_name(input),
