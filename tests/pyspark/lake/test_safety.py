@@ -343,3 +343,30 @@ def test_a_clone_that_replaces_a_table_issues_no_identity_twice(t):
         t.sql(f"INSERT INTO {copy} (n) VALUES (0)")
         issued += t.sql(f"SELECT id FROM {copy}")
     assert issued == [(1,), (2,)]
+
+
+@formats("iceberg", "paimon")
+def test_an_assigned_struct_loses_no_field(t):
+    t.create("AS SELECT 1 AS id, named_struct('street', 'Old', 'zip', 10) AS address")
+    merge = "INTO $t t USING (SELECT 1 AS id, named_struct('street', 'New') AS address) s ON t.id = s.id"
+    for statement in [
+        "UPDATE $t SET address = named_struct('street', 'New')",
+        f"MERGE {merge} WHEN MATCHED THEN UPDATE SET address = s.address",
+        f"MERGE WITH SCHEMA EVOLUTION {merge} WHEN MATCHED THEN UPDATE SET address = s.address",
+    ]:
+        with refused("CANNOT_FIND_DATA"):
+            t.sql(statement)
+    assert t.sql() == [(1, ("Old", 10))]
+
+
+@formats("delta", "iceberg", "paimon")
+def test_a_merge_rewrites_only_the_files_in_which_a_clause_acts(t):
+    t.create("PARTITIONED BY (p) AS SELECT id, id AS p FROM range(2)")
+    before = set(t.sql("SELECT file_path FROM $t.files"))
+    t.sql("MERGE INTO $t t USING range(2) s ON t.id = s.id WHEN MATCHED AND s.id = 1 THEN UPDATE SET id = 5")
+    assert t.sql() == [(0, 0), (5, 1)]
+    assert len(before & set(t.sql("SELECT file_path FROM $t.files"))) == 1
+
+    twice = "(VALUES (0, 'x'), (0, 'y') AS v(id, kind))"
+    with refused("source rows match one row"):
+        t.sql(f"MERGE INTO $t t USING {twice} s ON t.id = s.id WHEN MATCHED AND kind = 'x' THEN DELETE")

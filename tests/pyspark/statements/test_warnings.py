@@ -144,12 +144,6 @@ def test_cascade_drops_the_tables_of_an_iceberg_catalog(spark, tmp_path):
     assert rows(spark, "SHOW NAMESPACES IN lake.db") == []
 
 
-def test_an_assigned_struct_lacks_a_field(spark):
-    spark.sql("CREATE TABLE narrowed USING delta AS SELECT struct(1 AS a, 2 AS b) AS s")
-    spark.sql("UPDATE narrowed SET s = struct(5 AS a)")
-    assert rows(spark, "FROM narrowed") == [((5, None),)]
-
-
 def test_logs_of_an_old_hudi_table(spark, tmp_path):
     with tarfile.open(Path(__file__).parent.parent / "lake/keyed/hudi.tar.xz") as archive:
         archive.extractall(tmp_path, [one for one in archive if "mor6_commit_time" in one.name])

@@ -37,13 +37,14 @@ use firesteel_unity::UnityCatalog;
 use std::sync::Arc;
 
 /// Delta's own conditions and states.
-const ROW_LEVEL_ERRORS: [(RowLevelError, &str, &str); 6] = [
+const ROW_LEVEL_ERRORS: [(RowLevelError, &str, &str); 7] = [
     (RowLevelError::SeveralMatches, "DELTA_MULTIPLE_SOURCE_ROW_MATCHING_TARGET_ROW_IN_MERGE", "21506"),
     (RowLevelError::NonDeterministic, "DELTA_NON_DETERMINISTIC_FUNCTION_NOT_SUPPORTED", "0AKDC"),
     (RowLevelError::AssignedTwice, "DELTA_CONFLICT_SET_COLUMN", "42701"),
     (RowLevelError::NestedInsert, "DELTA_NESTED_FIELDS_NEED_RENAME", "0AKDC"),
     (RowLevelError::NotInSource, "DELTA_MERGE_UNRESOLVED_EXPRESSION", "42601"),
     (RowLevelError::ExtraField, "DELTA_UPDATE_SCHEMA_MISMATCH_EXPRESSION", "42846"),
+    (RowLevelError::MissingField, "DELTA_UPDATE_SCHEMA_MISMATCH_EXPRESSION", "42846"),
 ];
 
 fn as_delta_error(error: Condition) -> Condition {

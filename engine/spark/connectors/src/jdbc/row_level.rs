@@ -96,7 +96,7 @@ fn try_change(
     let branches = match statement {
         RowChange::Update { condition, assignments, .. } => only(
             condition,
-            Effect::Update(rewrite.values(assignments, &rewrite.all()?, MissingFields::NullWithWarning)?),
+            Effect::Update(rewrite.values(assignments, &rewrite.all()?, MissingFields::Refused)?),
         )?,
         RowChange::Merge(merge) => merge_branches(cx, &rewrite, merge.as_ref().clone())?,
         RowChange::Delete { condition, .. } => only(condition, Effect::Delete)?,

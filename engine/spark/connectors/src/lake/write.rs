@@ -26,7 +26,7 @@ use firesteel_operators::Arrangement;
 use firesteel_sources::authorization::Privilege;
 use firesteel_spark_files::Scan;
 use firesteel_spark_lakes::lake::{
-    CHANGE_TYPE, FileKind, LakeScanner, OpenTable, RowCheck, WrittenDeletes, delete_write_plan,
+    CHANGE_TYPE, FileKind, LakeScanner, MergeRules, OpenTable, RowCheck, WrittenDeletes, delete_write_plan,
     lake_write_plan, set_overwrite,
 };
 use firesteel_spark_plans::Resolved;
@@ -360,7 +360,7 @@ impl RowLevelWrite for LakeWrite {
 
     fn evolve(&mut self, columns: &[Field], copied: &[Field]) -> Result<(), Condition> {
         self.merge_schema(columns, OtherTypes::Cast)?;
-        if self.open.format.widens_in_merge() {
+        if self.merge_rules().widens_columns {
             self.merge_schema(copied, OtherTypes::Widened)?;
         }
         Ok(())
@@ -368,6 +368,10 @@ impl RowLevelWrite for LakeWrite {
 
     fn evolves_by_default(&self, cx: &StatementContext<'_>) -> bool {
         self.open.format.evolves_by_default(&cx.functions.conf)
+    }
+
+    fn merge_rules(&self) -> MergeRules {
+        self.open.format.merge_rules()
     }
 
     fn check_removal(&self) -> Result<(), Condition> {

@@ -15,6 +15,7 @@ pub enum RowLevelError {
     NestedInsert,
     NotInSource,
     ExtraField,
+    MissingField,
 }
 
 impl RowLevelError {
@@ -28,6 +29,7 @@ impl RowLevelError {
             }
             Self::NotInSource => ("UNRESOLVED_COLUMN.WITH_SUGGESTION", "42703"),
             Self::ExtraField => ("INCOMPATIBLE_DATA_FOR_TABLE.EXTRA_STRUCT_FIELDS", "KD000"),
+            Self::MissingField => ("INCOMPATIBLE_DATA_FOR_TABLE.CANNOT_FIND_DATA", "KD000"),
         };
         let class = match self {
             Self::SeveralMatches | Self::InputLost => "org.apache.spark.SparkRuntimeException",

@@ -10,11 +10,13 @@ use super::trees::{self, TRUE, call, count, filter, grouped, join, named, number
 use super::{RowLevelError, RowLevelWrite, Target, commit_after, generated};
 use firesteel_lake::definition::index_of;
 use firesteel_spark_files::FILE_NUMBER;
+use firesteel_spark_lakes::lake::MergeRules;
 use firesteel_spark_session::pinned_rows::RowOrder;
 use firesteel_spark_session::tables::loosened;
 use firesteel_spark_session::{Output, StatementContext};
 use firesteel_spark_tree::{
-    ColumnAssignment, Condition, Expression, Field, JoinKind, Merge, MergeAction, MergeClause, Node, Relation,
+    ColumnAssignment, Condition, DataType, Expression, Field, JoinKind, Merge, MergeAction, MergeClause,
+    Node, Relation,
 };
 use std::collections::BTreeSet;
 
@@ -77,15 +79,16 @@ pub fn merge(cx: &StatementContext<'_>, table: Target, mut merge: Merge) -> Resu
     if evolves {
         evolve(transaction.as_mut(), &merge, qualifier(&merge.target, &name), &source_columns)?;
     }
+    let evolution = evolves.then(|| transaction.merge_rules());
     let mut rewrite = Rewrite::new(cx, merge.target.clone(), name, transaction.as_mut())?;
-    let mut merging = resolve_clauses(cx, &rewrite, merge.clone(), &source_columns, evolves)?;
+    let mut merging = resolve_clauses(cx, &rewrite, merge.clone(), &source_columns, evolution)?;
     if let stability @ (Stability::HasSubquery | Stability::MarkedNondeterministic) = merging.stability {
         let stores_positions = rewrite.stores_positions(stability)?;
         if stores_positions {
             let id = call("monotonically_increasing_id", []);
             merge.source = trees::with_internal_column(merge.source, SOURCE_ROW, id);
         }
-        merging = resolve_clauses(cx, &rewrite, merge, &source_columns, evolves)?;
+        merging = resolve_clauses(cx, &rewrite, merge, &source_columns, evolution)?;
         if stores_positions {
             merging.decide_once()?;
         }
@@ -116,7 +119,7 @@ pub fn merge_branches(
         );
     }
     let source_columns = cx.resolve(&merge.source)?.fields();
-    let merging = resolve_clauses(cx, rewrite, merge, &source_columns, false)?;
+    let merging = resolve_clauses(cx, rewrite, merge, &source_columns, None)?;
     if merging.stability == Stability::MarkedNondeterministic {
         return Err(not_deterministic());
     }
@@ -132,7 +135,7 @@ fn resolve_clauses<'r>(
     rewrite: &'r Rewrite<'r>,
     mut merge: Merge,
     source_columns: &[Field],
-    evolves: bool,
+    evolution: Option<MergeRules>,
 ) -> Result<Merging<'r>, Condition> {
     let clauses =
         merge.matched.iter_mut().chain(&mut merge.not_matched).chain(&mut merge.not_matched_by_source);
@@ -155,7 +158,9 @@ fn resolve_clauses<'r>(
             let value = completed.filter(|_| !inserts).unwrap_or(value);
             Some(Ok(ColumnAssignment { column: vec![column.name.clone()], value }))
         }
-        None => (!evolves && column.generation().is_none()).then(|| Err(not_in_source(&column.name))),
+        None => {
+            (evolution.is_none() && column.generation().is_none()).then(|| Err(not_in_source(&column.name)))
+        }
     };
     let both = join(no_rows.clone(), source.clone(), JoinKind::Inner, &TRUE);
     let mut stability = rewrite.check_condition(&both, &merge.condition)?;
@@ -171,9 +176,15 @@ fn resolve_clauses<'r>(
                     stored.iter().filter_map(|column| star(column, inserts)).collect::<Result<_, _>>()?
                 }
             };
-            let missing =
-                if evolves || inserts { MissingFields::Null } else { MissingFields::NullWithWarning };
-            let values = rewrite.values(&assignments, input, missing)?;
+            let missing = match evolution {
+                _ if inserts => MissingFields::Null,
+                Some(rules) if rules.nulls_missing_fields => MissingFields::Null,
+                _ => MissingFields::Refused,
+            };
+            let names_no_column = assignments.iter().any(|one| rewrite.locate(one).is_none());
+            let values = rewrite.values(&assignments, input, missing).map_err(|error| {
+                if names_no_column { RowLevelError::NotInSource.condition(error.message) } else { error }
+            })?;
             Ok((
                 condition,
                 if inserts {
@@ -311,22 +322,28 @@ impl Merging<'_> {
     fn run(mut self, transaction: &mut dyn RowLevelWrite) -> Result<Changed, Condition> {
         let (rewrite, mut changed) = (self.rewrite, Changed::default());
         let source_rows = rewrite.count(self.given_source.clone())?;
-        if self.not_matched.is_empty() && self.not_matched_by_source.is_empty() {
-            // A match on which no clause acts then counts for nothing, and touches no file.
-            let any = self
-                .matched
-                .iter()
-                .map(|(holds, _)| holds.clone().unwrap_or(TRUE))
-                .reduce(|one, other| call("or", [one, other]));
-            self.on = call("and", [self.on, any.unwrap_or(TRUE)]);
+        let has_only_matched = self.not_matched.is_empty() && self.not_matched_by_source.is_empty();
+        if has_only_matched {
+            let may_act = self.may_act_on_target()?;
+            self.on = call("and", [self.on, may_act]);
         }
-        let touched = self.touched_files(&mut changed)?;
+
+        let mut touched = self.touched_files(&mut changed)?;
+        if self.matched.is_empty() {
+            if !self.not_matched_by_source.is_empty() && transaction.merge_rules().counts_idle_matches {
+                self.count_matches(rewrite.all()?, &mut changed)?;
+            }
+        } else if !touched.is_empty() {
+            let acted_on = self.count_matches(rewrite.only(&touched)?, &mut changed)?;
+            // A match on which no clause acts then touches no file.
+            touched.retain(|file| !has_only_matched || acted_on.contains(file));
+        }
+
         let (target, mut branches) = (rewrite.only(&touched)?, Vec::new());
         if !touched.is_empty() {
             transaction.check_removal()?;
             branches.push(self.without_match(target.clone()));
             branches.push(self.with_match(target.clone()));
-            self.count_matches(target.clone(), &mut changed)?;
         }
         if !self.not_matched.is_empty() {
             // With clauses for matched rows, all matches are in the touched files.
@@ -351,6 +368,19 @@ impl Merging<'_> {
             ("numTargetFilesRemoved", transaction.file_counts().1),
         ]);
         Ok(changed)
+    }
+
+    /// What the clauses for matched rows ask of the target's row alone. Delta skips other rows, too, and
+    /// so does not mind how many matches they have.
+    fn may_act_on_target(&self) -> Result<Expression, Condition> {
+        let no_rows = self.rewrite.only(&[])?;
+        let is_of_target =
+            |part: &&Expression| self.rewrite.resolves_alone(&filter(no_rows.clone(), (*part).clone()));
+        let of_clause = |(holds, _): &(Option<Expression>, Effect)| {
+            let parts = holds.iter().flat_map(conjuncts).filter(is_of_target).cloned();
+            parts.reduce(|one, other| call("and", [one, other])).unwrap_or(TRUE)
+        };
+        Ok(self.matched.iter().map(of_clause).reduce(|one, other| call("or", [one, other])).unwrap_or(TRUE))
     }
 
     fn without_match(&self, target: Relation) -> Branch {
@@ -400,21 +430,23 @@ impl Merging<'_> {
         Ok(touched.into_iter().collect())
     }
 
-    /// Fails if two source rows match one row of the target.
-    fn count_matches(&self, target: Relation, changed: &mut Changed) -> Result<(), Condition> {
+    /// Fails if two source rows match one row of the target. Returns the files in which a clause acts.
+    fn count_matches(&self, target: Relation, changed: &mut Changed) -> Result<BTreeSet<usize>, Condition> {
+        let target = trees::with_internal_column(target, ROW_ID, call("monotonically_increasing_id", []));
+        let mut matches = self.with_match(target.clone());
         if self.matched.is_empty() {
-            return Ok(());
+            matches.input = join(target, self.source.clone(), JoinKind::Inner, &self.on);
         }
-        let matches = self.with_match(trees::with_internal_column(
-            target,
-            ROW_ID,
-            call("monotonically_increasing_id", []),
-        ));
-        let of_row =
-            vec![named(call("min", [Expression::column(CLAUSE)]), CLAUSE), named(count(), "matches")];
+
+        let least = |name: &str| named(call("min", [Expression::column(name)]), name);
+        let of_row = vec![least(FILE_NUMBER), least(CLAUSE), named(count(), "matches")];
         let rows = grouped(matches.with_clause_column(), &[ROW_ID], of_row);
-        let clauses = grouped(rows, &[CLAUSE], vec![count(), call("max", [Expression::column("matches")])]);
-        for [clause, rows, matches] in self.rewrite.numbers(&clauses)? {
+        let of_clause = vec![count(), call("max", [Expression::column("matches")])];
+
+        let mut acted_on = BTreeSet::new();
+        for [file, clause, rows, matches] in
+            self.rewrite.numbers(&grouped(rows, &[FILE_NUMBER, CLAUSE], of_clause))?
+        {
             if matches > 1 {
                 let message = format!(
                     "{matches} source rows match one row of the target, so it is not clear which of them counts; remove the duplicates \
@@ -423,8 +455,9 @@ impl Merging<'_> {
                 return Err(RowLevelError::SeveralMatches.condition(message));
             }
             changed.add(&self.matched, clause, rows);
+            acted_on.extend((clause != NO_CLAUSE).then_some(file as usize));
         }
-        Ok(())
+        Ok(acted_on)
     }
 }
 
@@ -457,18 +490,48 @@ fn evolve(
     source: &[Field],
 ) -> Result<(), Condition> {
     let assigned_by = |counts: fn(&ColumnAssignment) -> bool| {
-        let is_assigned = |column: &&Field| {
-            merge.matched.iter().chain(&merge.not_matched).any(|clause| match &clause.action {
-                MergeAction::Delete => false,
-                MergeAction::AssignAll => true,
-                MergeAction::Assign(all) => all.iter().any(|one| {
-                    counts(one) && locate(std::slice::from_ref(*column), qualifier, &one.column).is_some()
-                }),
-            })
+        let assigned_part = |column: &Field| {
+            let mut paths = Vec::new();
+            for clause in merge.matched.iter().chain(&merge.not_matched) {
+                match &clause.action {
+                    MergeAction::Delete => {}
+                    MergeAction::AssignAll => paths.push(vec![column.name.clone()]),
+                    MergeAction::Assign(all) => {
+                        paths.extend(all.iter().filter(|one| counts(one)).filter_map(|one| {
+                            Some(locate(std::slice::from_ref(column), qualifier, &one.column)?.1)
+                        }))
+                    }
+                }
+            }
+            pruned(column, &Vec::from_iter(paths.iter().map(Vec::as_slice)))
         };
-        Vec::from_iter(source.iter().filter(is_assigned).cloned())
+        Vec::from_iter(source.iter().filter_map(assigned_part))
     };
     transaction.evolve(&assigned_by(|_| true), &assigned_by(is_copy))
+}
+
+/// The parts of a field to which these paths lead; `None` if none begins with its name.
+fn pruned(field: &Field, paths: &[&[String]]) -> Option<Field> {
+    let below =
+        Vec::from_iter(paths.iter().filter_map(|path| path.strip_prefix(std::slice::from_ref(&field.name))));
+    match &field.data_type {
+        _ if below.is_empty() => None,
+        DataType::Struct(fields) if below.iter().all(|path| !path.is_empty()) => {
+            let fields = fields.iter().filter_map(|field| pruned(field, &below)).collect();
+            Some(Field { data_type: DataType::Struct(fields), ..field.clone() })
+        }
+        _ => Some(field.clone()),
+    }
+}
+
+/// The operands of `a AND b AND …`.
+fn conjuncts(holds: &Expression) -> Vec<&Expression> {
+    match holds {
+        Expression::Function { name, arguments, .. } if name == "and" => {
+            arguments.iter().flat_map(conjuncts).collect()
+        }
+        _ => vec![holds],
+    }
 }
 
 /// `SET t.price = s.price`

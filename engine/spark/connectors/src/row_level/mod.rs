@@ -19,7 +19,7 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_operators::Arrangement;
 use firesteel_spark_files::Scan;
-use firesteel_spark_lakes::lake::FileKind;
+use firesteel_spark_lakes::lake::{FileKind, MergeRules};
 use firesteel_spark_plans::Resolved;
 use firesteel_spark_session::catalog::Table;
 use firesteel_spark_session::{Output, StatementContext};
@@ -83,6 +83,10 @@ pub trait RowLevelWrite {
     /// Whether the session asks for schema evolution in every statement.
     fn evolves_by_default(&self, cx: &StatementContext<'_>) -> bool {
         false
+    }
+
+    fn merge_rules(&self) -> MergeRules {
+        MergeRules::default()
     }
 
     /// Fails if the table takes only appends.

@@ -336,15 +336,15 @@ impl<'p> Rewrite<'p> {
                 return Err(RowLevelError::AssignedTwice.condition(message));
             }
             let value = conformed(assignment.value.clone(), &given.data_type, to, &path.join("."))?;
-            if missing == MissingFields::NullWithWarning
+            if missing == MissingFields::Refused
                 && let Some(field) = trees::missing_field(&given.data_type, to)
             {
-                self.cx.engine.notify(format!(
-                    "the value for `{}` of {} lacks the field `{field}`, which becomes NULL; Spark refuses that. \
-                     To keep the field, assign the others one by one",
-                    path.join("."),
-                    self.name.join(".")
-                ));
+                let column = path.join(".");
+                let message = format!(
+                    "the value for `{column}` lacks the field `{field}`, which would be lost; give all \
+                     fields, or assign single ones: SET {column}.FIELD = …"
+                );
+                return Err(RowLevelError::MissingField.condition(message));
             }
 
             let column = &self.columns[at];
@@ -470,7 +470,7 @@ pub fn not_deterministic() -> Condition {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum MissingFields {
     Null,
-    NullWithWarning,
+    Refused,
 }
 
 /// The column that an assignment names, the names down to its field, and that one's type. The [`qualifier`] may stand in front.

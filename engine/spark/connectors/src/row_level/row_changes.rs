@@ -70,7 +70,7 @@ fn update_rows(
     let Target { name, mut transaction } = table;
     transaction.check_removal()?;
     let mut rewrite = Rewrite::new(cx, target.clone(), name, transaction.as_mut())?;
-    let values = rewrite.values(assignments, &rewrite.only(&[])?, MissingFields::NullWithWarning)?;
+    let values = rewrite.values(assignments, &rewrite.only(&[])?, MissingFields::Refused)?;
     let effect = Effect::Update(generated::for_update(cx, &rewrite, values)?);
     let predicate = Predicate::new(&mut rewrite, holds.unwrap_or(TRUE))?;
 

@@ -5,7 +5,7 @@ pub mod schema;
 
 pub use changes::{ChangeBatch, read_change_batch};
 
-use crate::lake::{self, RowCheck, SparkFormat};
+use crate::lake::{self, MergeRules, RowCheck, SparkFormat};
 use async_trait::async_trait;
 use firesteel_delta::schema::DeltaSchema;
 use firesteel_delta::{Delta, DeltaLog, DeltaTable, Metadata, properties};
@@ -77,6 +77,10 @@ impl SparkFormat for Delta {
         metadata.partition_columns.extend_from_slice(partition_by);
         schema::set_columns(&mut metadata, &without_positions(&columns), PhysicalNames::Random)?;
         metadata.definition()
+    }
+
+    fn merge_rules(&self) -> MergeRules {
+        MergeRules { nulls_missing_fields: true, counts_idle_matches: true, ..MergeRules::default() }
     }
 
     fn evolves_by_default(&self, conf: &SqlConf) -> bool {

@@ -99,9 +99,8 @@ pub trait SparkFormat: LakeFormat {
         false
     }
 
-    /// Whether schema evolution in a `MERGE` widens a column, instead of casting the values.
-    fn widens_in_merge(&self) -> bool {
-        false
+    fn merge_rules(&self) -> MergeRules {
+        MergeRules::default()
     }
 
     /// The constraints of a table, beside `NOT NULL` and the lengths of strings.
@@ -123,9 +122,20 @@ pub trait SparkFormat: LakeFormat {
     }
 }
 
+/// Where the connectors' `MERGE` statements differ.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct MergeRules {
+    /// Schema evolution widens a column, instead of casting the values.
+    pub widens_columns: bool,
+    /// With schema evolution, an assigned struct may lack fields, which become NULL.
+    pub nulls_missing_fields: bool,
+    /// Two source rows must not match one row even if the only clauses are for rows without a match.
+    pub counts_idle_matches: bool,
+}
+
 impl SparkFormat for firesteel_iceberg::Iceberg {
-    fn widens_in_merge(&self) -> bool {
-        true
+    fn merge_rules(&self) -> MergeRules {
+        MergeRules { widens_columns: true, ..MergeRules::default() }
     }
 }
 

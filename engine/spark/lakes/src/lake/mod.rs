@@ -17,7 +17,7 @@ pub use catalogs::{
 pub use delete_writer::{WrittenDeletes, delete_write_plan};
 pub use firesteel_parquet::ROW_INDEX;
 pub(crate) use format::instant_ms;
-pub use format::{RowCheck, SparkFormat};
+pub use format::{MergeRules, RowCheck, SparkFormat};
 pub use functions::functions;
 pub use lineage::ROW_LINEAGE;
 pub use registered::RegisteredFormat;
