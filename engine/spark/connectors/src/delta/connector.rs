@@ -18,6 +18,7 @@ use crate::write_options::{check_no_transforms, flag, required_path};
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_delta::schema::DeltaSchema;
 use firesteel_delta::{Delta, DeltaTable, FORMAT};
+use firesteel_lake::evolution::OtherTypes;
 use firesteel_sources::catalog::{Catalog, DEFAULT_CATALOG, Properties, TableFiles, TableKind};
 use firesteel_spark_lakes::delta::path_of;
 use firesteel_spark_lakes::lake::{OpenTable, SparkFormat};
@@ -92,7 +93,10 @@ impl Connector for DeltaConnector {
         request: WriteRequest,
     ) -> Result<(), Condition> {
         let mut write = DeltaWrite::new(request.mode, &request.partition_by, &request.options);
-        write.casts = request.columns == ColumnMatch::ByName;
+        // A stream's numbers are cast, and those of `save` are not.
+        if request.columns == ColumnMatch::ByName {
+            write.other_types = OtherTypes::Numbers;
+        }
         write_delta(cx, &cx.resolve(&request.input)?, required_path(path)?, write).map_err(as_delta_error)
     }
 
@@ -299,11 +303,11 @@ impl SparkTable for DeltaEntry {
                 }
             })?;
 
-        let write = DeltaWrite::new(
-            mode_with_partition(cx, &self.0, &request)?,
-            &request.partition_by,
-            &request.options,
-        );
+        let mode = mode_with_partition(cx, &self.0, &request)?;
+        let write = DeltaWrite {
+            other_types: OtherTypes::Cast,
+            ..DeltaWrite::new(mode, &request.partition_by, &request.options)
+        };
         write_delta(cx, &rows, self.0.location(), write).map_err(as_delta_error)
     }
 

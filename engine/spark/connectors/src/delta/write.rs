@@ -33,8 +33,8 @@ pub struct DeltaWrite<'a> {
     pub comment: Option<String>,
     /// Whether the columns and properties of a table that exists go, as in `CREATE OR REPLACE TABLE`.
     pub replaces_table: bool,
-    /// Whether a number of another type is cast to the table's, as in a stream.
-    pub casts: bool,
+    /// What becomes of a column that has another type in the rows than in the table.
+    pub other_types: OtherTypes,
 }
 
 impl<'a> DeltaWrite<'a> {
@@ -54,7 +54,7 @@ impl<'a> DeltaWrite<'a> {
             comment,
             cluster_by: Vec::new(),
             replaces_table: false,
-            casts: false,
+            other_types: OtherTypes::Refused,
         }
     }
 }
@@ -189,10 +189,10 @@ fn fit_metadata(
 
         let evolves =
             flag(write.options, "mergeschema")?.unwrap_or(Delta.evolves_by_default(&cx.functions.conf));
+        // An evolution may widen a small integer, unless the write casts every value.
         let merged = match merged(&old.stored, given, OtherTypes::Refused) {
-            Ok(all) if evolves => Ok(all),
-            _ if write.casts => merged(&old.stored, given, OtherTypes::Numbers),
-            strict => strict,
+            Ok(all) if evolves && write.other_types != OtherTypes::Cast => Ok(all),
+            _ => merged(&old.stored, given, write.other_types),
         };
         let merged = merged.map_err(|message| Delta.condition(LakeError::IncompatibleTypes, message))?;
         if merged == old.stored {
