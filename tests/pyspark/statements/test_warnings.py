@@ -135,11 +135,17 @@ def test_paimons_save_under_dynamic_leaves_a_tag_that_expires(spark, tmp_path):
     assert rows(spark, "FROM lake.default.t") == [(30, 3), (40, 4)]
 
 
-def test_cascade_drops_the_tables_of_an_iceberg_catalog(spark, tmp_path):
+def test_cascade_drops_no_table_of_an_iceberg_catalog(spark, tmp_path):
     lake_table(spark, "iceberg", tmp_path)
-    spark.sql("CREATE TABLE lake.db.nested.orders (id INT) USING iceberg")
+    spark.sql("CREATE TABLE lake.db.nested.orders USING iceberg AS SELECT 1 AS id")
     assert rows(spark, "SHOW NAMESPACES IN lake.db") == [("db.nested",)]
 
+    for namespace in ["lake.db.nested", "lake.db"]:
+        with pytest.raises(PySparkException, match="SCHEMA_NOT_EMPTY"):
+            spark.sql(f"DROP NAMESPACE {namespace} CASCADE")
+    assert rows(spark, "FROM lake.db.nested.orders") == [(1,)]
+
+    spark.sql("DROP TABLE lake.db.nested.orders")
     spark.sql("DROP NAMESPACE lake.db.nested CASCADE")
     assert rows(spark, "SHOW NAMESPACES IN lake.db") == []
 

@@ -167,7 +167,7 @@ impl StatementContext<'_> {
             }
             let tables = self.tables(name)?;
             tables.iter().try_for_each(|table| self.authorize_removal(table))?;
-            self.report_cascade(catalog.as_ref(), &database.name, &tables);
+            check_cascade(catalog.name(), &database.name, &tables)?;
             tables.iter().try_for_each(|table| self.drop_stored(table, false))?;
             for function in self.in_catalog(catalog.list_functions(&database.name))? {
                 self.in_catalog(catalog.drop_function(&database.name, &function))?;
@@ -175,19 +175,17 @@ impl StatementContext<'_> {
         }
         self.in_catalog(catalog.drop_database(&database.name))
     }
+}
 
-    /// Spark refuses to drop a namespace of an Iceberg catalog that has tables, so a script may count on that.
-    fn report_cascade(&self, catalog: &(dyn Catalog + 'static), namespace: &str, tables: &[Arc<Table>]) {
-        let of_iceberg =
-            tables.iter().filter(|table| table.files().is_some_and(|files| files.format == "iceberg"));
-        let names = Vec::from_iter(of_iceberg.map(|table| table.name.as_str()));
-        if catalog.name() != DEFAULT_CATALOG && !names.is_empty() {
-            self.engine.notify(format!(
-                "CASCADE drops the tables of {}.{namespace}, which Spark refuses; without it, only an empty namespace is dropped. \
-                 They are: {}",
-                catalog.name(),
-                names.join(", ")
-            ));
-        }
+/// Iceberg's catalogs drop only an empty namespace, whatever `CASCADE` says. A script may count on that.
+fn check_cascade(catalog: &str, namespace: &str, tables: &[Arc<Table>]) -> Result<(), Condition> {
+    let is_iceberg = |table: &Arc<Table>| table.files().is_some_and(|files| files.format == "iceberg");
+    if catalog == DEFAULT_CATALOG || !tables.iter().any(is_iceberg) {
+        return Ok(());
     }
+
+    let message = format!(
+        "{catalog}.{namespace} has tables, and an Iceberg catalog drops none by CASCADE; drop each of them first"
+    );
+    Err(Condition::new("SCHEMA_NOT_EMPTY", "2BP01", message).with("schemaName", format!("`{namespace}`")))
 }
