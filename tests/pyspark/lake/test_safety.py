@@ -370,3 +370,21 @@ def test_a_merge_rewrites_only_the_files_in_which_a_clause_acts(t):
     twice = "(VALUES (0, 'x'), (0, 'y') AS v(id, kind))"
     with refused("source rows match one row"):
         t.sql(f"MERGE INTO $t t USING {twice} s ON t.id = s.id WHEN MATCHED AND kind = 'x' THEN DELETE")
+
+
+@formats("delta", "iceberg", "paimon")
+def test_a_new_column_loses_no_collation(t):
+    query = "SELECT 1 AS id, 'Ana' COLLATE UTF8_LCASE AS name"
+    with refused("collation"):
+        t.create(f"AS {query}")
+    with refused("collation"):
+        t.spark.sql(query).write.save(str(t.path.parent / "saved"), t.kind)
+
+    t.create("AS SELECT 1 AS id")
+    with refused("collation"):
+        t.spark.sql(query).writeTo(t.name).option("mergeSchema", "true").append()
+    with refused("collation"):
+        t.sql(f"MERGE WITH SCHEMA EVOLUTION INTO $t t USING ({query}) s ON t.id = s.id WHEN MATCHED THEN UPDATE SET *")
+    with refused("collation"):
+        t.sql(f"CREATE OR REPLACE TABLE $t USING {t.kind} AS {query}")
+    assert t.sql() == [(1,)]

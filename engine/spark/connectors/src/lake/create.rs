@@ -12,6 +12,7 @@ use firesteel_sources::catalog::{DEFAULT_CATALOG, TableMetadata};
 use firesteel_spark_lakes::lake::{CATALOG, OpenTable, SparkFormat, catalog_properties};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Table, TableName, exists, of_catalog, reserved};
+use firesteel_spark_session::tables::no_collations;
 use firesteel_spark_tree::{Condition, DataType, Field, Options, PartitionTransform, TableDefinition};
 
 pub fn create_lake_table(
@@ -43,6 +44,9 @@ pub fn create_lake_table(
             column.name,
             format.name()
         )));
+    }
+    if columns.iter().any(Field::has_collation) {
+        return Err(no_collations(format.name()));
     }
     if input.is_none() {
         new.properties.extend(std::mem::take(&mut new.options));

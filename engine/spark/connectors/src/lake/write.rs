@@ -33,6 +33,7 @@ use firesteel_spark_plans::Resolved;
 use firesteel_spark_session::catalog::{Names, Table};
 use firesteel_spark_session::connector::{WriteMode, WriteRequest};
 use firesteel_spark_session::errors::internal;
+use firesteel_spark_session::tables::no_collations;
 use firesteel_spark_session::{Output, Query, StatementContext};
 use firesteel_spark_settings::{Direction, check_overwrite_options};
 use firesteel_spark_tree::{Condition, Expression, Field, Options};
@@ -210,6 +211,10 @@ impl LakeWrite {
     fn merge_schema(&mut self, columns: &[Field], other_types: OtherTypes) -> Result<(), Condition> {
         let format = self.open.format;
         let old = self.transaction.definition();
+        if columns.iter().any(|new| new.has_collation() && index_of(&old.columns, &new.name).is_none()) {
+            return Err(no_collations(format.name()));
+        }
+
         let all = merged(&old.columns, &format.new_columns(columns), other_types)
             .map_err(|message| format.condition(LakeError::IncompatibleTypes, message))?;
 
@@ -269,7 +274,7 @@ impl LakeWrite {
         let mut columns = self.open.table.columns(self.transaction.definition())?.declared;
         // Other engines would need a feature of the table to know of it.
         if columns.iter().any(Field::has_collation) {
-            return Err(firesteel_spark_session::tables::no_collations(format.name()));
+            return Err(no_collations(format.name()));
         }
         columns.extend(kind.extra_columns(self.open.table.as_ref()));
         let mut rows = with_checked_nulls(cx, rows, self.open.table.name(), &columns)?;
