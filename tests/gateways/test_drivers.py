@@ -106,3 +106,31 @@ with contextlib.suppress(Exception):
 print(spark.read.jdbc(url, "parents").where("id < 100000").collect())
 """)
     assert site.output("spark-submit", "--master=local[2]", "--jars", JARS["h2"], "job.py") == "[Row(ID=7)]\n"
+
+
+def test_truncate_changes_no_other_table(site):
+    (site.home / "job.py").write_text(
+        f"""
+from pyspark.sql import SparkSession
+
+spark, url = SparkSession.builder.getOrCreate(), "{url(site, "h2")}"
+tables = """
+        + '''"""
+    CREATE SCHEMA shop;
+    CREATE TABLE customers (id BIGINT PRIMARY KEY) AS VALUES 1, 2;
+    CREATE TABLE shop."Clerks" (id BIGINT PRIMARY KEY) AS VALUES 1, 2;
+    CREATE TABLE shop.customers (id BIGINT PRIMARY KEY) AS VALUES 1, 2;
+    CREATE TABLE orders (customer BIGINT REFERENCES customers ON DELETE CASCADE,
+        clerk BIGINT REFERENCES shop."Clerks" ON DELETE SET NULL) AS VALUES (1, 1), (2, 2)"""
+spark.read.jdbc(url, "orders", properties={"sessionInitStatement": tables})
+for table in ["customers", 'shop."Clerks"', "shop.customers"]:
+    try:
+        spark.range(1, 4).write.jdbc(url, table, "overwrite", {"truncate": "true"})
+    except Exception as error:
+        assert "cannot be truncated" in str(error), error
+    print(spark.read.jdbc(url, table).count(), end=" ")
+print(list(map(tuple, spark.read.jdbc(url, "orders").collect())))
+'''
+    )
+    printed = site.output("spark-submit", "--master=local[2]", "--jars", JARS["h2"], "job.py")
+    assert printed == "2 2 3 [(1, 1), (2, 2)]\n"

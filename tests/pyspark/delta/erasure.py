@@ -3,6 +3,7 @@
 import sys
 from pathlib import Path
 
+import pyarrow.parquet as pq
 from pyspark.sql import SparkSession
 
 spark = SparkSession.builder.getOrCreate()
@@ -11,7 +12,7 @@ path = Path(sys.argv[1]) / "t"
 
 def report(title):
     files = [file for file in path.rglob("*.parquet") if "_delta_log" not in file.parts]
-    holders = [file for file in files if spark.read.parquet(f"{file.parent}/{file.name[:-1]}?").where("id = 555").count()]
+    holders = [file for file in files if 555 in pq.ParquetFile(file).read()["id"].to_pylist()]
     places = sorted({file.relative_to(path).parts[0] for file in holders})
     print(title, spark.table("t").count(), places)
 
@@ -19,7 +20,7 @@ def report(title):
 def reorg(statement):
     try:
         metrics = spark.sql(statement).first().metrics
-        print(statement, metrics.numFilesRemoved, metrics.numFilesAdded)
+        print(statement, "rewrites", "some" if metrics.numFilesRemoved else "no", "files")
     except Exception as error:  # noqa: BLE001 (classic PySpark raises Py4J's)
         print(statement, "fails")
         print(statement, str(error)[:300], file=sys.stderr)
@@ -44,15 +45,16 @@ print([row.operation for row in spark.sql("DESCRIBE HISTORY t LIMIT 1").collect(
 spark.sql("VACUUM t RETAIN 0 HOURS")
 report("after the second VACUUM")
 
-spark.sql("ALTER TABLE t SET TBLPROPERTIES (delta.enableDeletionVectors = false, delta.columnMapping.mode = 'name')")
-spark.sql("UPDATE t SET email = 'new' WHERE id = 1")
+spark.sql("ALTER TABLE t SET TBLPROPERTIES (delta.enableDeletionVectors = false)")
+spark.sql("DELETE FROM t WHERE id = 1")
 spark.sql("VACUUM t RETAIN 1 HOURS")
 print("change files within the retention", any((path / "_change_data").rglob("*.parquet")))
 spark.sql("VACUUM t RETAIN 0 HOURS")
 print("change files after it", any((path / "_change_data").rglob("*.parquet")))
 
+spark.sql("ALTER TABLE t SET TBLPROPERTIES (delta.columnMapping.mode = 'name')")
 spark.sql("ALTER TABLE t DROP COLUMN email")
 reorg("REORG TABLE t APPLY (PURGE)")
 reorg("REORG TABLE t APPLY (PURGE)")
 spark.sql("VACUUM t RETAIN 0 HOURS")
-print({tuple(spark.read.parquet(f"{file.parent}/{file.name[:-1]}?").columns) for file in path.rglob("part-*.parquet")})
+print({"email" in pq.ParquetFile(file).schema.names for file in path.rglob("part-*.parquet")})

@@ -15,11 +15,13 @@ import java.net.ServerSocket;
 import java.net.Socket;
 import java.security.MessageDigest;
 import java.sql.Connection;
+import java.sql.DatabaseMetaData;
 import java.sql.Driver;
 import java.sql.DriverManager;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.sql.SQLFeatureNotSupportedException;
 import java.sql.Statement;
 import java.sql.Timestamp;
 import java.time.Instant;
@@ -31,6 +33,7 @@ import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Locale;
 import java.util.Properties;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -148,6 +151,7 @@ public final class Bridge {
             switch (request) {
                 case "connect" -> results = connect(texts.toList());
                 case "describe" -> results = describe(texts.findFirst().orElseThrow());
+                case "delete differs" -> results = List.of(deleteDiffers(texts.toList()));
                 case "read" -> read(texts.toList(), frames.get(frames.size() - 1));
                 case "prepare" -> prepare(texts.toList());
                 case "insert" -> insert(frames.get(1));
@@ -262,6 +266,51 @@ public final class Bridge {
                         columns.getColumnTypeName(at), columns.getPrecision(at), columns.getScale(at), isSigned));
             }
             return answer;
+        }
+    }
+
+    /**
+     * Whether DELETE would change other tables. The arguments are a query for triggers by a table's name, the answer
+     * if that fails, and the parts of the table's name, in which a quoted one begins with a quote.
+     */
+    private boolean deleteDiffers(List<String> arguments) throws SQLException {
+        var database = connection.getMetaData();
+        var parts = new ArrayList<String>();
+        for (String part : arguments.subList(2, arguments.size())) {
+            parts.add(0, part.startsWith("\"") ? part.substring(1)
+                    : database.storesUpperCaseIdentifiers() ? part.toUpperCase(Locale.ROOT)
+                    : database.storesLowerCaseIdentifiers() ? part.toLowerCase(Locale.ROOT)
+                    : part);
+        }
+
+        try {
+            // MySQL's driver calls a schema a catalog.
+            if (parts.size() == 2 && !database.supportsSchemasInDataManipulation()) {
+                parts.add(1, null);
+            }
+            String schema = parts.size() > 1 ? parts.get(1) : connection.getSchema();
+            String catalog = parts.size() > 2 ? parts.get(2) : connection.getCatalog();
+            try (var keys = database.getExportedKeys(catalog, schema, parts.get(0))) {
+                while (keys.next()) {
+                    int rule = keys.getInt("DELETE_RULE");
+                    if (rule != DatabaseMetaData.importedKeyNoAction && rule != DatabaseMetaData.importedKeyRestrict) {
+                        return true;
+                    }
+                }
+            }
+        } catch (SQLFeatureNotSupportedException withoutKeys) {
+            // Such a database has no foreign keys that act.
+        } catch (SQLException | AbstractMethodError unanswered) {
+            return true;
+        }
+
+        try (var statement = limited(connection.prepareStatement(arguments.get(0)))) {
+            statement.setString(1, parts.get(0).toUpperCase(Locale.ROOT));
+            try (var triggers = statement.executeQuery()) {
+                return triggers.next();
+            }
+        } catch (SQLException unanswered) {
+            return Boolean.parseBoolean(arguments.get(1));
         }
     }
 

@@ -220,6 +220,34 @@ impl Vendor {
         Some(name.to_owned())
     }
 
+    /// What Spark's dialect sends for `truncate=true`.
+    pub fn truncate_table(self, table: &str) -> String {
+        match self {
+            Self::Db2 => format!("TRUNCATE TABLE {table} IMMEDIATE"),
+            Self::Postgres => format!("TRUNCATE TABLE ONLY {table}"),
+            _ => format!("TRUNCATE TABLE {table}"),
+        }
+    }
+
+    /// Whether a transaction can roll that back.
+    pub fn has_transactional_truncate(self) -> bool {
+        matches!(self, Self::Derby | Self::Postgres | Self::SqlServer)
+    }
+
+    /// A query for the triggers that a `DELETE` fires. Its parameter is a table's name in upper case.
+    pub fn delete_triggers(self) -> &'static str {
+        match self {
+            Self::Db2 => "SELECT 1 FROM syscat.triggers WHERE upper(tabname) = ? AND trigevent IN ('D', 'M')",
+            Self::Oracle => {
+                "SELECT 1 FROM all_triggers WHERE upper(table_name) = ? AND triggering_event LIKE '%DELETE%'"
+            }
+            _ => {
+                "SELECT 1 FROM information_schema.triggers \
+                 WHERE upper(event_object_table) = ? AND event_manipulation LIKE '%DELETE%'"
+            }
+        }
+    }
+
     /// `schema` is empty, or ends in a dot.
     pub fn rename_table(self, schema: &str, old: &str, new: &str) -> String {
         // Oracle refuses a schema before the new name. Snowflake would move the table without one.

@@ -108,6 +108,14 @@ impl DriverWrite {
             return Ok(Vec::from_iter(self.add_comment(&mut connection).await));
         }
 
+        let vendor = self.options.vendor;
+        let empties = matches!(self.target, Target::Kept { deletes_rows: true, .. });
+        let truncates_first =
+            empties && !vendor.has_transactional_truncate() && self.delete_differs(&mut connection).await?;
+        if truncates_first {
+            self.truncate(&mut connection).await?;
+        }
+
         if is_atomic {
             connection.texts(&["begin"]).await?;
         }
@@ -118,12 +126,18 @@ impl DriverWrite {
                     .execute(&[&format!("DROP TABLE {table}"), &self.create(&connection, &table)?])
                     .await?
             }
-            Target::Kept { deletes_rows: true, .. } => {
-                connection.execute(&[&format!("DELETE FROM {table}")]).await?
+            Target::Kept { .. } if !empties || truncates_first => {}
+            Target::Kept { .. } if vendor.has_transactional_truncate() => {
+                self.truncate(&mut connection).await?
             }
-            Target::Kept { .. } => {}
+            Target::Kept { .. } => connection.execute(&[&format!("DELETE FROM {table}")]).await?,
         }
-        self.load(&mut connection, &table).await?;
+        self.load(&mut connection, &table).await.map_err(|mut error| {
+            if truncates_first {
+                error.message = format!("{table} has been truncated, and stays empty: {}", error.message);
+            }
+            error
+        })?;
         if is_atomic {
             commit(&mut connection).await?;
         }
@@ -136,6 +150,30 @@ impl DriverWrite {
             notices.extend(self.add_comment(&mut connection).await);
         }
         Ok(notices)
+    }
+
+    /// Whether `DELETE`, which can be rolled back, would do more than Spark's `TRUNCATE` does.
+    async fn delete_differs(&self, connection: &mut Connection) -> Result<bool> {
+        let vendor = self.options.vendor;
+        // A database that we do not know may have no triggers at all.
+        let if_unknown = (vendor != Vendor::Other).to_string();
+        let parts = name_parts(&self.options.from);
+
+        let mut request = vec!["delete differs", vendor.delete_triggers(), &if_unknown];
+        request.extend(parts.iter().map(String::as_str));
+        Ok(connection.texts(&request).await? != ["false"])
+    }
+
+    async fn truncate(&self, connection: &mut Connection) -> Result<()> {
+        let table = &self.options.from;
+        connection.execute(&[&self.options.vendor.truncate_table(table)]).await.map_err(|mut error| {
+            error.message = format!(
+                "{table} cannot be truncated, as when other tables refer to it; append to it, or drop their \
+                 foreign keys first: {}",
+                error.message
+            );
+            error
+        })
     }
 
     /// As in Spark, a database without comments costs only the notice that this returns.
@@ -263,6 +301,17 @@ fn unwritable(field: &Field) -> SourceError {
         format!("writing {} of the column {} through a JDBC driver", field.data_type.sql(), field.name),
         "convert it with to_json",
     )
+}
+
+/// The parts of a table's name, as `Bridge.java` takes them: a quoted one keeps only a quote in front.
+fn name_parts(table: &str) -> Vec<String> {
+    let (schema, name) = table.split_at(name_start(table));
+    let mut parts = schema.strip_suffix('.').map(name_parts).unwrap_or_default();
+
+    let name = name.trim();
+    let quoted = name.strip_prefix(['"', '`', '[']).and_then(|rest| rest.strip_suffix(['"', '`', ']']));
+    parts.push(quoted.map_or_else(|| name.to_owned(), |inner| format!("\"{}", inner.replace("\"\"", "\""))));
+    parts
 }
 
 /// Where a table's own name begins, behind its schema.
