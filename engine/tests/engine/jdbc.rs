@@ -1,9 +1,13 @@
 //! The pure parts of `firesteel-jdbc`. What needs a server is in the cluster tests.
 
+use datafusion::common::ScalarValue;
+use datafusion::prelude::{Expr, col, lit};
 use firesteel_common::key_table::KeyClass;
+use firesteel_jdbc::driver::{Accessor, FilterColumn, Vendor, pushed};
 use firesteel_jdbc::read::{boundaries, conditions};
 use firesteel_jdbc::write::translate_condition;
 use firesteel_jdbc::{Dialect, JdbcOptions, KEYS, TableName, find_password, without_password};
+use firesteel_sources::columnar::Zone;
 use std::collections::BTreeMap;
 
 fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
@@ -98,4 +102,26 @@ fn a_drivers_property_is_followed_harmless_or_refused() {
         parse("jdbc:mysql://h/d?yearIsDateType=false").unwrap_err().message.ends_with("it can only be true")
     );
     assert!(parse("jdbc:postgresql://h/d?PGDBNAME=other").is_err());
+}
+
+#[test]
+fn a_filter_on_sql_servers_datetime_means_the_value_that_is_read() {
+    let at = |micros: i64| {
+        lit(ScalarValue::TimestampMicrosecond(Some(43_201_000_000 + micros), Some("UTC".into())))
+    };
+    let sent = |type_name: &str, filter: Expr| {
+        let type_name = type_name.to_owned();
+        let column = FilterColumn { sql: "t".to_owned(), accessor: Accessor::Instant, type_name };
+        pushed(&filter, Vendor::SqlServer, Zone::Fixed(3600), &|_| Some(column.clone()))
+            .map(|pushed| pushed.sql)
+    };
+
+    assert_eq!(sent("datetime", col("t").gt(at(3000))).unwrap(), "(t > '1970-01-01T13:00:01.003')");
+    assert_eq!(sent("datetime", at(7000).eq(col("t"))).unwrap(), "(t = '1970-01-01T13:00:01.007')");
+    assert_eq!(sent("datetime", col("t").gt_eq(at(6999))).unwrap(), "(t > '1970-01-01T13:00:01.003')");
+    assert_eq!(sent("datetime", col("t").lt(at(2000))).unwrap(), "(t <= '1970-01-01T13:00:01')");
+    assert_eq!(sent("datetime", col("t").eq(at(2000))), None);
+    assert_eq!(sent("datetime", col("t").in_list(vec![at(0), at(1)], false)), None);
+    assert_eq!(sent("datetime2", col("t").gt(at(3001))).unwrap(), "(t > '1970-01-01T13:00:01.003001')");
+    assert_eq!(sent("smalldatetime", col("t").gt(at(0))).unwrap(), "(t > ?)");
 }

@@ -8,7 +8,10 @@ mod rows;
 mod vendors;
 mod write;
 
+pub use filters::{FilterColumn, pushed};
 pub use options::{DriverOptions, Jar, JarDirectory};
 pub(crate) use read::DriverReader;
 pub use read::DriverTable;
+pub use rows::Accessor;
+pub use vendors::Vendor;
 pub use write::DriverWrite;

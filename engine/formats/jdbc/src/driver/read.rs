@@ -1,7 +1,7 @@
 //! A table or a query behind a driver as DataFusion's table. Its splits share no snapshot.
 
 use super::bridge::Connection;
-use super::filters::{Pushed, pushed};
+use super::filters::{FilterColumn, Pushed, pushed};
 use super::options::{Database, DriverOptions, JarDirectory};
 use super::rows::{self, Accessor};
 use crate::column::{self, Column, Comparison};
@@ -32,6 +32,8 @@ pub struct DriverTable {
     pub options: DriverOptions,
     columns: Vec<Column>,
     accessors: Vec<Accessor>,
+    /// The database's own names of the columns' types, in lower case.
+    type_names: Vec<String>,
     /// One condition for each split.
     splits: Vec<String>,
 }
@@ -64,6 +66,7 @@ impl DriverTable {
 
         let mut columns = Vec::new();
         let mut accessors = Vec::new();
+        let mut type_names = Vec::new();
         for at in wanted {
             let column = &described[at];
             let own_type = options.vendor.spark_type(column, read.types);
@@ -90,6 +93,7 @@ impl DriverTable {
             let select = connection.quoted(&column.name);
             columns.push(Column { name: column.name.clone(), data_type, select, wire_type: 0, comparison });
             accessors.push(accessor);
+            type_names.push(column.type_name.to_lowercase());
         }
 
         // Each driver turns JDBC's escapes into its database's literals.
@@ -100,7 +104,13 @@ impl DriverTable {
             zone: time::zone(&options.database.jvm.time_zone),
         };
         let splits = requested_splits(&read.partitioning, options.num_partitions, &columns, name, &sql)?;
-        Ok(Self { splits: splits.unwrap_or_else(|| vec![String::new()]), options, columns, accessors })
+        Ok(Self {
+            splits: splits.unwrap_or_else(|| vec![String::new()]),
+            options,
+            columns,
+            accessors,
+            type_names,
+        })
     }
 
     /// With the lengths of `CHAR` and `VARCHAR`.
@@ -118,9 +128,14 @@ impl DriverTable {
                 .columns
                 .iter()
                 .position(|column| column.name == name && column.comparison == Comparison::Same)?;
-            Some((self.columns[at].select.clone(), self.accessors[at]))
+            Some(FilterColumn {
+                sql: self.columns[at].select.clone(),
+                accessor: self.accessors[at],
+                type_name: self.type_names[at].clone(),
+            })
         };
-        pushed(filter, self.options.vendor, &column).filter(|_| self.options.read.pushes_filters)
+        let zone = time::zone(&self.options.database.jvm.time_zone);
+        pushed(filter, self.options.vendor, zone, &column).filter(|_| self.options.read.pushes_filters)
     }
 }
 
