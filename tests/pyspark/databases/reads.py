@@ -54,7 +54,9 @@ def test_a_large_table_is_split_by_itself_and_read_in_one_snapshot():
     )
     server({"postgresql": "ANALYZE large", "mariadb": "ANALYZE TABLE large", "sqlite": "ANALYZE"}[KIND])
     large = read("large", pushDownAggregate=False)
-    assert ("splits=1," in plan(large)) == (KIND == "sqlite"), plan(large)
+    # Only PostgreSQL's splits share a snapshot.
+    for frame in [large, read("large", numPartitions=4)]:
+        assert ("splits=1," in plan(frame)) == (KIND != "postgresql"), plan(frame)
     same(rows(large.selectExpr("count(DISTINCT id)", "count(*)", "sum(length(text))")), [(count, count, count * 640)])
     if KIND != "postgresql":
         return

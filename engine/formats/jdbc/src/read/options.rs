@@ -64,7 +64,7 @@ impl ReadOptions {
             _ => {
                 return Err(invalid(
                     "partitionColumn, lowerBound, upperBound and numPartitions go together, and not with predicates; without \
-                     any of them a large table is split by itself",
+                     any of them a large table of PostgreSQL is split by itself",
                 ));
             }
         };

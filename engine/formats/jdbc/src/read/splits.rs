@@ -2,11 +2,11 @@
 
 use super::JdbcTable;
 use super::options::Partitioning;
+use super::snapshot::Snapshot;
 use crate::client::Connection;
 use crate::column::Column;
 use crate::error::{Result, invalid, no_column};
 use crate::names::position;
-use crate::table_info::TableInfo;
 use crate::time::{self, DAY};
 use crate::{Dialect, TableName};
 use firesteel_sources::columnar::Zone;
@@ -119,54 +119,17 @@ impl JdbcTable {
         )
     }
 
-    /// Ranges of pages in PostgreSQL, and of an integer primary key in MySQL. `query` is the whole scan.
-    pub(super) async fn automatic_splits(&self, query: &str) -> Result<Vec<String>> {
-        let (endpoint, whole) = (&self.options.endpoint, vec![String::new()]);
+    /// Ranges of pages in PostgreSQL. `query` is the whole scan. Only splits that share a snapshot may be
+    /// made unasked: any others would read the table at several moments.
+    pub(super) async fn automatic_splits(&self, query: &str, _shared: &Snapshot) -> Result<Vec<String>> {
         let count =
             self.options.num_partitions.unwrap_or(PARTITIONS).min(self.bytes.unwrap_or(0) / SPLIT_BYTES);
-        let Some(table) = self.table.as_ref().filter(|_| count > 1 && !self.is_grouped) else {
-            return Ok(whole);
-        };
-        match endpoint.dialect {
-            Dialect::Postgres => page_ranges(&mut endpoint.connect().await?, table, query, count).await,
-            Dialect::MySql => self.key_ranges(&mut endpoint.connect().await?, table, count).await,
-            Dialect::Sqlite => Ok(whole),
+        match self.table.as_ref().filter(|_| count > 1 && !self.is_grouped) {
+            Some(table) => {
+                page_ranges(&mut self.options.endpoint.connect().await?, table, query, count).await
+            }
+            None => Ok(vec![String::new()]),
         }
-    }
-
-    async fn key_ranges(
-        &self,
-        client: &mut Connection,
-        table: &TableName,
-        count: u64,
-    ) -> Result<Vec<String>> {
-        let info = TableInfo::load(client, table).await?.unwrap_or_default();
-        let first =
-            info.indexes.first().filter(|index| index.is_primary).and_then(|index| index.columns.first());
-        let is_integer = |name: &&String| {
-            let column = self.columns.iter().find(|column| column.name == **name);
-            column.is_some_and(|column| {
-                matches!(
-                    column.data_type,
-                    DataType::Integer | DataType::Long | DataType::Decimal { scale: 0, .. }
-                )
-            })
-        };
-        let Some(key) = first.filter(is_integer).map(|name| Dialect::MySql.quote(name)) else {
-            return Ok(vec![String::new()]);
-        };
-        let ends = client
-            .query(&format!("SELECT min({key}), max({key}) FROM {}", table.sql(Dialect::MySql)))
-            .await?
-            .concat();
-        let ends: Vec<i128> = ends
-            .iter()
-            .filter_map(|end| end.parse().ok())
-            .filter(|end: &i128| end.abs() < 1 << 100)
-            .collect();
-        let boundaries =
-            if let [lower, upper] = ends[..] { boundaries(lower, upper, count) } else { Vec::new() };
-        Ok(conditions(&key, &Vec::from_iter(boundaries.iter().map(i128::to_string))))
     }
 }
 

@@ -345,14 +345,16 @@ impl TableProvider for JdbcTable {
         };
         let requested = if self.is_grouped { None } else { self.requested_splits()? };
         let bytes = self.bytes.filter(|_| requested.is_none());
-        let conditions = match requested {
-            Some(conditions) => conditions,
-            None if select.limit.is_some() => vec![String::new()],
-            None => self.automatic_splits(&select.sql("")).await?,
+        let snapshot = Snapshot::of_query(session, &options.endpoint).await?;
+        let conditions = match (requested, &snapshot) {
+            (Some(conditions), _) => conditions,
+            (None, Some(snapshot)) if select.limit.is_none() => {
+                self.automatic_splits(&select.sql(""), snapshot).await?
+            }
+            (None, _) => vec![String::new()],
         };
         let bytes = bytes.map_or(UNKNOWN_BYTES, |bytes| bytes / conditions.len().max(1) as u64);
         let splits = conditions.into_iter().map(|address| Split { bytes, address }).collect();
-        let snapshot = Snapshot::of_query(session, &options.endpoint).await?;
         let schema = column::schema(columns.iter().map(|column| (column.name.as_str(), &column.data_type)));
         let reader = JdbcReader {
             endpoint: options.endpoint.clone(),
