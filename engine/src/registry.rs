@@ -91,6 +91,7 @@ fn spark_functions(mut builder: SessionStateBuilder) -> SessionStateBuilder {
         functions::registry()
             .into_iter()
             .chain(lake::functions())
+            .chain([firesteel_jdbc::read::byte_order()])
             .chain(firesteel_spark_ml::scalar_functions()),
     );
     builder

@@ -50,6 +50,7 @@ pub fn analyzer_rules(target: PlanTarget) -> Vec<Arc<dyn AnalyzerRule + Send + S
         Arc::new(FoldDeepExpressions),
         Arc::new(ResolveGroupingFunction::new()),
         Arc::new(wide::WideCoercion(Arc::new(TypeCoercion::new()))),
+        Arc::new(firesteel_jdbc::read::CollatedSubqueries),
         Arc::new(empty_sets::EmptySets),
         Arc::new(hidden_values::HiddenValues),
         Arc::new(own_aggregates::OwnAggregates),

@@ -91,7 +91,9 @@ def test_merge_update_and_delete():
     same(stored("kv"), [("a", 3, "FIRST2", 10), ("c", 1, "third", 3), ("d", 1, "fourth", 8), ("e", 1, "none", None)])
     twice = "MERGE INTO db.kv t USING (SELECT 'a' AS id FROM range(2)) s ON t.id = s.id WHEN MATCHED THEN UPDATE SET hits = 0"
     fails(lambda: sql(twice), "MERGE_CARDINALITY_VIOLATION")
-    same(sql("UPDATE db.kv SET hits = version, version = hits WHERE name = 'first2' OR hits < 5"), [(1,)])
+    # MySQL's collation ignores the case.
+    updated = sql("UPDATE db.kv SET hits = version, version = hits WHERE name = 'first2' OR hits < 5")
+    same(updated, [(1 if KIND in ("postgresql", "sqlite") else 2,)])
     same(sql("DELETE FROM db.kv WHERE id IN (SELECT id FROM changes WHERE version <> 1) OR hits IS NULL"), [(2,)])
     same(stored("kv"), [("c", 3, "third", 1), ("d", 1, "fourth", 8)])
 

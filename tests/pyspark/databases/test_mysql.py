@@ -2,7 +2,7 @@
 
 import database
 import pytest
-from checks import fails, notices_until, read, rows, server, spark, stored, tables, write
+from checks import fails, notices_until, read, rows, server, spark, sql, stored, tables, write
 
 
 @pytest.fixture(autouse=True, params=["4m", "0"], ids=["small", "distributed"])
@@ -60,22 +60,60 @@ def test_a_filter_that_asks_for_bytes_gets_them():
         assert spark.sql(f"SELECT id FROM db.t WHERE {condition}").collect() == [(1,)], condition
 
 
-def test_a_delete_tells_that_it_compares_bytes():
+def create_states():
     server("CREATE TABLE t (id int PRIMARY KEY, state text, code text COLLATE utf8mb4_bin)")
-    server("INSERT INTO t VALUES (1, 'paid', 'a'), (2, 'PAID', 'a')")
-    spark.sql("DELETE FROM db.t WHERE code = 'a' AND state = 'paid'")
-
-    assert stored("t", "id") == [(2,)]
-    assert "t.code by" not in notices_until("t.state by its bytes")
+    server("INSERT INTO t VALUES (1, 'paid', 'a'), (2, 'PAID', 'a'), (3, 'paid', 'A'), (4, 'open', 'a')")
 
 
-def test_a_merge_tells_that_it_compares_the_bytes_of_its_keys():
-    server("CREATE TABLE t (id int PRIMARY KEY, status text)")
-    server("INSERT INTO t VALUES (1, 'open')")
-    spark.sql("MERGE INTO db.t t USING (SELECT 'OPEN' status) s ON t.status = s.status WHEN MATCHED THEN DELETE")
+@pytest.mark.parametrize(
+    ("condition", "ids"),
+    [
+        ("code = 'a' AND state = 'paid'", [1, 2]),
+        ("state <> 'paid'", [4]),
+        ("state LIKE 'pa%' AND id + 0 < 3", [1, 2]),
+        ("state IN ('paid', 'x') AND state IN ('PAID', 'open')", [1, 2, 3]),
+        ("state IN ('paid', 'open', 'x', 'y') AND state NOT IN ('PAID', 'z', 'w', 'v')", [4]),
+        ("state = (SELECT min('open') FROM range(2))", [4]),
+        ("code = (SELECT min('a') FROM range(2))", [1, 2, 4]),
+        ("CAST(state AS BINARY) = (SELECT CAST(min('paid') AS BINARY) FROM range(2))", [1, 3]),
+    ],
+)
+def test_a_condition_changes_the_rows_that_it_finds(condition, ids):
+    create_states()
+    assert sql(f"SELECT id FROM db.t WHERE {condition}") == [(id,) for id in ids]
+    assert sql(f"UPDATE db.t SET id = id WHERE {condition}") == [(len(ids),)]
+    spark.sql(f"DELETE FROM db.t WHERE {condition}")
+    assert stored("t", "id") == [(id,) for id in range(1, 5) if id not in ids]
 
-    assert stored("t", "id") == [(1,)]
-    assert "t.id by" not in notices_until("t.status by its bytes")
+
+def test_a_subquery_is_not_compared_by_bytes_where_the_collation_finds_other_rows():
+    create_states()
+    paid = "(SELECT min('paid') FROM range(2))"
+    for statement in [
+        f"SELECT * FROM db.t WHERE state = {paid}",
+        f"SELECT * FROM (SELECT state AS s FROM db.t) v JOIN range(1) WHERE {paid} <> v.s",
+        f"DELETE FROM db.t WHERE state = {paid}",
+    ]:
+        fails(lambda statement=statement: sql(statement), "comparing state with a subquery")
+    assert len(stored("t")) == 4
+
+
+def test_a_merge_is_refused_where_the_collation_finds_other_rows():
+    create_states()
+    merge = "MERGE INTO db.t t USING range(5) s ON t.id = s.id"
+    for rest in ["WHEN MATCHED AND t.state = 'paid' THEN DELETE", "AND state IN ('paid') WHEN MATCHED THEN DELETE"]:
+        fails(lambda rest=rest: sql(f"{merge} {rest}"), "MERGE compares the bytes of state")
+
+    spark.sql(f"{merge} WHEN MATCHED AND t.state = 'open' THEN DELETE")
+    assert stored("t", "id") == [(1,), (2,), (3,)]
+
+
+def test_a_merge_matches_the_keys_that_a_join_matches():
+    create_states()
+    source = "(SELECT 'PAID' state) s ON t.state = s.state"
+    assert sql(f"SELECT id FROM db.t t JOIN {source}") == [(2,)]
+    spark.sql(f"MERGE INTO db.t t USING {source} WHEN MATCHED THEN DELETE")
+    assert stored("t", "id") == [(1,), (3,), (4,)]
 
 
 def test_an_overwrite_tells_that_json_is_parsed():

@@ -182,6 +182,17 @@ impl JdbcTable {
         self.options.read.pushes_filters && at.is_some_and(|at| is_collated(&self.columns[at]))
     }
 
+    /// Whether MySQL finds `PAID` for the constant `paid` in this column. A query does not tell its
+    /// collations, so its strings count as such.
+    pub(super) fn ignores_case_in(&self, name: &str) -> bool {
+        let is_text = |column: &Column| column.name == name && column::is_text(&column.data_type);
+        let is_loose = match self.table {
+            Some(_) => self.loose_columns.iter().any(|loose| loose == name),
+            None => self.options.endpoint.dialect == Dialect::MySql && self.columns.iter().any(is_text),
+        };
+        is_loose && self.follows_collation && self.options.read.pushes_filters
+    }
+
     /// With the lengths of `CHAR` and `VARCHAR`.
     pub fn fields(&self) -> Vec<Field> {
         self.columns.iter().map(|column| Field::new(&column.name, column.data_type.clone(), true)).collect()

@@ -16,8 +16,7 @@ use firesteel_spark_files::Scan;
 use firesteel_spark_session::catalog::Table;
 use firesteel_spark_session::errors::invalid_plan;
 use firesteel_spark_session::{Output, StatementContext};
-use firesteel_spark_tree::{Condition, DataType, Expression, Field, Literal, Options, Relation, RowChange};
-use std::collections::BTreeSet;
+use firesteel_spark_tree::{Condition, DataType, Expression, Field, Merge, Options, Relation, RowChange};
 use std::sync::Arc;
 
 /// Of a statement whose rows other transactions change before it can.
@@ -85,10 +84,18 @@ fn try_change(
         Some(&Vec::from_iter(table.schema.iter().cloned().map(Field::with_lengths_in_type))),
     )?;
     check_not_staged(cx, &opened)?;
-    note_collations(cx, statement, table, &opened);
     let (identified, identity) = cx.wait(opened.with_row_identity())?.map_err(condition)?;
-    let whole = WholeTable { columns: opened.fields(), table: Arc::new(identified) };
-    let rewrite = Rewrite::of_files(cx, statement.target().clone(), qualifier(table), Box::new(whole));
+    let rewrite_of = |scanned: JdbcTable| {
+        let whole = WholeTable { columns: opened.fields(), table: Arc::new(scanned) };
+        Rewrite::of_files(cx, statement.target().clone(), qualifier(table), Box::new(whole))
+    };
+
+    // A condition finds the rows that it finds in a query. Only a MERGE has to evaluate its own.
+    let mut rewrite = rewrite_of(identified.with_sparks_filters());
+    if let RowChange::Merge(merge) = statement {
+        let by_collation = std::mem::replace(&mut rewrite, rewrite_of(identified));
+        check_collations(merge, &opened, &by_collation, &rewrite)?;
+    }
     let only = |holds: &Option<Expression>, effect| {
         let input = filter(rewrite.all()?, holds.clone().unwrap_or(TRUE));
         Ok::<_, Condition>(vec![Branch { input, clauses: vec![(None, effect)], has_target: true }])
@@ -134,41 +141,42 @@ fn try_change(
     counts_output(if matches!(statement, RowChange::Merge(_)) { &all } else { &all[..1] })
 }
 
-/// The same condition in a query is sent to the database, and may have shown the user other rows.
-fn note_collations(cx: &StatementContext<'_>, statement: &RowChange, table: &Table, opened: &JdbcTable) {
-    let conditions: Vec<&Expression> = match statement {
-        RowChange::Delete { condition, .. } | RowChange::Update { condition, .. } => {
-            condition.iter().collect()
+/// Fails if a comparison with constants holds for other rows in this `MERGE` than in a query.
+fn check_collations(
+    merge: &Merge,
+    table: &JdbcTable,
+    by_collation: &Rewrite<'_>,
+    by_bytes: &Rewrite<'_>,
+) -> Result<(), Condition> {
+    /// Others may change the table between two counts.
+    const TRIES: usize = 3;
+
+    let clauses = merge.matched.iter().chain(&merge.not_matched_by_source);
+    let conditions = clauses.flat_map(|clause| &clause.condition).chain([&merge.condition]).collect();
+    'comparisons: for (column, comparison) in comparisons(conditions) {
+        let rows = |rewrite: &Rewrite<'_>| Ok::<_, Condition>(filter(rewrite.all()?, comparison.clone()));
+        if !table.filters_by_collation(column) || !by_bytes.resolves_alone(&rows(by_bytes)?) {
+            continue;
         }
-        RowChange::Merge(merge) => {
-            let clauses = merge.matched.iter().chain(&merge.not_matched_by_source);
-            clauses.flat_map(|clause| &clause.condition).collect()
+
+        for _ in 0..TRIES {
+            if by_collation.count(rows(by_collation)?)? == by_bytes.count(rows(by_bytes)?)? {
+                continue 'comparisons;
+            }
         }
-    };
-    let mut compared = compared_columns(conditions, Operands::ConstantString);
-    if let RowChange::Merge(merge) = statement {
-        // The database would match its own keys by their collation.
-        compared.extend(compared_columns(vec![&merge.condition], Operands::Any));
+        let message = format!(
+            "MERGE compares the bytes of {column}, and its collation finds other rows for this condition; \
+             compare lower({column}), or CAST({column} AS BINARY)"
+        );
+        return Err(Condition { message, ..Condition::unsupported("a collation in MERGE") });
     }
-    for column in compared.into_iter().filter(|name| opened.filters_by_collation(name)) {
-        cx.engine.notify(format!(
-            "{} compares {}.{column} by its bytes, while a query's filter follows its collation and may find more rows; \
-             to ignore case here too, compare lower({column})",
-            statement.keyword(),
-            table.name
-        ));
-    }
+    Ok(())
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Operands {
-    ConstantString,
-    Any,
-}
-
-/// The names of the columns that these conditions compare with such operands.
-fn compared_columns(mut conditions: Vec<&Expression>, operands: Operands) -> BTreeSet<&String> {
-    const COMPARISONS: [&str; 13] = [
+/// The comparisons in these conditions, each with the name of a column that is one of its operands.
+fn comparisons(mut conditions: Vec<&Expression>) -> Vec<(&String, &Expression)> {
+    const COMPARISONS: [&str; 14] = [
+        "=",
         "==",
         "<=>",
         "!=",
@@ -184,21 +192,20 @@ fn compared_columns(mut conditions: Vec<&Expression>, operands: Operands) -> BTr
         "contains",
     ];
 
-    let mut names = BTreeSet::new();
+    let mut found = Vec::new();
     while let Some(condition) = conditions.pop() {
         let Expression::Function { name, arguments, .. } = condition else { continue };
         let name = name.to_lowercase();
-        let has_text = arguments.iter().any(|own| matches!(own, Expression::Literal(Literal::String(_))));
         if ["and", "or", "not"].contains(&name.as_str()) {
             conditions.extend(arguments);
-        } else if (has_text || operands == Operands::Any) && COMPARISONS.contains(&name.as_str()) {
-            names.extend(arguments.iter().filter_map(|argument| match argument {
-                Expression::Column { parts, .. } => parts.last(),
+        } else if COMPARISONS.contains(&name.as_str()) {
+            found.extend(arguments.iter().filter_map(|argument| match argument {
+                Expression::Column { parts, .. } => Some((parts.last()?, condition)),
                 _ => None,
             }));
         }
     }
-    names
+    found
 }
 
 fn value(effect: &Effect, column: usize) -> Option<&Expression> {
