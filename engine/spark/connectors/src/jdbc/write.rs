@@ -43,17 +43,12 @@ pub fn insert_into_jdbc(
 ) -> Result<(), Condition> {
     // Spark applies the session's setting only to the tables of a database's catalog.
     let is_of_catalog = table.catalog_name().is_some_and(|name| jdbc_catalog(cx, name).is_some());
-    if is_of_catalog && write.mode == (WriteMode::OverwritePartitions { is_explicit: false }) {
-        cx.engine.notify(format!(
-            "{} is a database's table, so all its rows are overwritten; Spark would refuse that while \
-             partitionOverwriteMode is dynamic",
-            table.name
-        ));
-    }
-    if matches!(
-        write.mode,
-        WriteMode::OverwriteWhere(_) | WriteMode::OverwritePartitions { is_explicit: true }
-    ) {
+    let is_partial = match write.mode {
+        WriteMode::OverwritePartitions { is_explicit } => is_explicit || is_of_catalog,
+        WriteMode::OverwriteWhere(_) => true,
+        _ => false,
+    };
+    if is_partial {
         let message = format!(
             "`{}` is a database's table, which is overwritten whole; use MERGE, or an overwrite without a \
              condition and with partitionOverwriteMode=static",
