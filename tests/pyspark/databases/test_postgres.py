@@ -270,6 +270,8 @@ def test_an_overwrite_keeps_the_date_where_the_table_had_a_time_of_day():
         ("name", "repeat('x', 70)"),
         ("numeric(5, -2)", "1234567BD"),
         ('"char"', "'yes'"),
+        ("interval day", "'1 day 02:00:00'"),
+        ("timestamptz(0)[]", "array(TIMESTAMP '2020-01-02 03:04:05.678')"),
         ("time[]", "array(TIMESTAMP '2020-01-02 03:04')"),
     ],
 )
@@ -292,17 +294,31 @@ def test_a_time_of_day_that_others_depend_on_takes_no_date():
     assert server("SELECT at::text FROM hours") == [("12:04:00",)]
 
 
-def test_an_overwrite_tells_of_kept_types_that_change_values():
-    server("""CREATE DOMAIN second AS timestamptz(0); CREATE TYPE size AS ENUM ('big');
-        CREATE TABLE kept (tags text[], size size, exact timestamptz, doc jsonb, day text, times timestamptz(0)[],
-            at timestamptz(0), since second);
+def test_an_overwrite_tells_of_kept_types_that_parse_strings():
+    server("""CREATE TYPE size AS ENUM ('big');
+        CREATE TABLE kept (tags text[], size size, exact timestamptz, doc jsonb, day text);
         CREATE VIEW of_kept AS TABLE kept""")
-    values = "array('a'), 'big', now(), '[1,2]', 'x', array(now()), now(), now()"
+    values = "array('a'), 'big', now(), '[1,2]', 'x'"
     write(spark.sql(f"SELECT {values}").toDF(*read("kept").columns), "kept", "overwrite")
 
     assert stored("kept", "doc::text") == [("[1, 2]",)]
-    said = notices_until("kept.since keeps its type second, so the database rounds")
-    assert re.findall(r"kept\.(\w+) keeps", said) == ["doc", "times", "at", "since"]
+    assert re.findall(r"kept\.(\w+) keeps", notices_until("kept.doc keeps its type jsonb")) == ["doc"]
+
+
+@pytest.mark.parametrize("kind", ["timestamptz(0)", "timestamp(2)", "second"])
+def test_an_overwrite_rounds_no_time(kind):
+    server(f"""DROP DOMAIN IF EXISTS second; CREATE DOMAIN second AS timestamptz(0);
+        CREATE TABLE coarse (at {kind}); CREATE VIEW of_coarse AS TABLE coarse""")
+    whole, fine = (spark.sql(f"SELECT TIMESTAMP '2031-01-02 03:04:05{part}' AS at") for part in ["", ".678"])
+    write(whole, "coarse", "overwrite")
+    fails(lambda: write(fine, "coarse", "overwrite"), "rounding the times of at")
+    assert read("coarse").collect() == whole.collect()
+
+    write(fine, "coarse", "overwrite", truncate=True)
+    server("DROP VIEW of_coarse")
+    write(fine, "coarse", "overwrite")
+    assert read("coarse").collect() == fine.collect()
+    server("DROP TABLE coarse")
 
 
 def test_a_query_may_call_a_function_that_writes():

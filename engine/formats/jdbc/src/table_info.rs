@@ -7,6 +7,9 @@ use crate::names::position;
 use crate::{Dialect, JdbcOptions, TableName};
 use firesteel_types::Field;
 
+/// PostgreSQL's two types of timestamps, as a list in SQL.
+const TIMESTAMPS: &str = "('timestamp'::regtype, 'timestamptz'::regtype)";
+
 #[derive(Debug, Clone, Default)]
 pub struct TableInfo {
     pub columns: Vec<StoredColumn>,
@@ -39,14 +42,13 @@ pub struct StoredColumn {
     pub is_float: bool,
     /// The microseconds to which a timestamp of PostgreSQL is rounded.
     pub time_step: Option<i64>,
-    /// Whether its type cuts values of the type that it is read as: `name`, `"char"`, a negative scale, or an array of these or of `time`.
+    /// Whether its type cuts values of the type that it is read as: `name`, `"char"`, a negative scale, an
+    /// interval of some fields, or an array of these, of `time` or of timestamps with less than six digits.
     pub cuts_values: bool,
     /// Its type, with the modifiers. Empty in SQLite.
     pub type_name: String,
     /// Whether the server parses a string that is written to it, and prints it in its own way.
     pub parses_text: bool,
-    /// Whether it is a timestamp of PostgreSQL with less than six digits, or an array or a domain of such.
-    pub rounds_times: bool,
     /// MySQL's `AUTO_INCREMENT`.
     pub is_counter: bool,
 }
@@ -125,9 +127,12 @@ fn queries(dialect: Dialect, table: &TableName) -> [String; 3] {
                      CASE WHEN attidentity = '' AND attgenerated = '' AND coalesce(pg_get_expr(adbin, adrelid), '') NOT LIKE 'nextval(%' \
                        THEN 'DEFAULT' END, \
                      CASE WHEN typcategory <> 'S' THEN format_type(atttypid, -1) END, '', attnotnull::int, 0, \
-                     CASE WHEN typname IN ('timestamp', 'timestamptz') AND atttypmod BETWEEN 0 AND 5 THEN (10 ^ (6 - atttypmod))::int END, \
+                     CASE WHEN (t.oid IN {TIMESTAMPS} OR t.typbasetype IN {TIMESTAMPS}) \
+                       AND greatest(atttypmod, t.typtypmod) BETWEEN 0 AND 5 \
+                       THEN (10 ^ (6 - greatest(atttypmod, t.typtypmod)))::int END, \
                      (SELECT 1 FROM pg_type b WHERE b.oid IN (t.oid, t.typbasetype) \
                      AND (b.typname IN ('name', 'char', '_name', '_char', '_time', '_timetz') \
+                     OR b.typname IN ('interval', '_interval') AND greatest(atttypmod, t.typtypmod) >= 0 \
                      OR b.typname IN ('numeric', '_numeric') AND (greatest(atttypmod, t.typtypmod, 4) - 4) & 1024 > 0) LIMIT 1), \
                      format_type(atttypid, atttypmod), \
                      (SELECT 1 FROM {element} AND b.typcategory NOT IN ('S', 'E') AND b.typname NOT IN ('json', 'xml')), \
@@ -210,10 +215,10 @@ impl TableInfo {
             is_required: flag(row, 4),
             is_float: flag(row, 5),
             time_step: text(row, 6).parse().ok(),
-            cuts_values: flag(row, 7),
+            // No query looks at the times inside an array.
+            cuts_values: flag(row, 7) || flag(row, 10) && text(row, 6).is_empty(),
             type_name: text(row, 8),
             parses_text: flag(row, 9),
-            rounds_times: flag(row, 10),
             is_counter: flag(row, 11),
         };
         let index = |rows: &[Row]| Index {

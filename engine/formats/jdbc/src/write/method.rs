@@ -164,24 +164,17 @@ impl JdbcWrite {
         self.pairs(columns).filter_map(notice).collect()
     }
 
-    /// Notices, for a table that keeps types in which values change. Spark would give it the types of the rows.
-    pub(super) fn changed_values(&self, info: &TableInfo) -> Vec<String> {
-        let is_time = |own: &DataType| matches!(own, DataType::Timestamp | DataType::TimestampNtz);
+    /// Notices, for a table that keeps types such as `jsonb`. Spark would make those columns `text`.
+    pub(super) fn parsed_columns(&self, info: &TableInfo) -> Vec<String> {
         let notice = |field: &Field| {
             let column = info.column(&field.name, &self.table).ok()?;
-            // The commit looks at the times of a plain column, and replaces the table if it can.
-            let is_replaced = column.time_step.is_some() && !info.has_dependents;
-            let change = if column.parses_text && field.data_type.contains(&is_text) {
-                "parses the strings, and may store another text or only a part of it"
-            } else if column.rounds_times && !is_replaced && field.data_type.contains(&is_time) {
-                "rounds times that have more digits"
-            } else {
-                return None;
-            };
-            Some(format!(
-                "{}.{} keeps its type {}, so the database {change}; alter the column, or accept that with truncate=true",
-                self.table, column.name, column.type_name
-            ))
+            (column.parses_text && field.data_type.contains(&is_text)).then(|| {
+                format!(
+                    "{}.{} keeps its type {}, so the database parses the strings, and may spell them in its \
+                     own way",
+                    self.table, column.name, column.type_name
+                )
+            })
         };
         self.fields.iter().filter_map(notice).collect()
     }

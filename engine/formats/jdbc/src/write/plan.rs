@@ -127,7 +127,7 @@ impl JdbcWrite {
                     ));
                 }
                 if empties && !write.options.truncate {
-                    notices.extend(write.changed_values(&info));
+                    notices.extend(write.parsed_columns(&info));
                 }
                 write.target = Some(info);
             }

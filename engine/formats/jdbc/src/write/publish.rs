@@ -12,7 +12,7 @@ use crate::error::{self, Result};
 use crate::{Dialect, TableName};
 use firesteel_sources::SourceError;
 use firesteel_sources::write::CommitProgress;
-use firesteel_types::DataType;
+use firesteel_types::{DataType, Field};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Of a transaction that the database has ended to break a deadlock.
@@ -288,32 +288,57 @@ impl Staged {
 
         let is_required =
             |name: &str| existing.info.column(name, &write.table).is_ok_and(|column| column.is_required);
-        let time_step = |name: &str| existing.info.column(name, &write.table).ok()?.time_step;
-        if let Some(spool) = &self.spool {
-            existing.refuses_rows = spool.columns_with_nulls.iter().any(|name| is_required(name))
-                || spool.time_steps.iter().any(|(name, step)| time_step(name) > Some(*step));
-            return Ok(Some(existing));
+        let has_refused_null = match &self.spool {
+            Some(spool) => spool.columns_with_nulls.iter().any(|name| is_required(name)),
+            None if matches!(write.mode, Mode::Overwrite) => {
+                let doubtful = write.fields.iter().filter(|field| field.nullable && is_required(&field.name));
+                let nulls = doubtful.map(|field| format!("{} IS NULL", dialect.quote(&field.name)));
+                self.has_row(client, &Vec::from_iter(nulls).join(" OR ")).await?
+            }
+            None => false,
+        };
+
+        let rounded = self.rounded_column(client, &existing).await?;
+        if let Some(name) = rounded.filter(|_| existing.info.has_dependents) {
+            let what = format!("rounding the times of {name} while other objects depend on {}", write.table);
+            let instead = "cut them with date_trunc, or let the database round them with truncate=true";
+            return Err(crate::error::unsupported(what, instead));
+        }
+        existing.refuses_rows = has_refused_null || rounded.is_some();
+        Ok(Some(existing))
+    }
+
+    /// A column whose type in the table would round a new time, where Spark's overwrite replaces that type.
+    async fn rounded_column(&self, client: &mut Connection, existing: &Existing) -> Result<Option<&str>> {
+        let write = &self.write;
+        if !matches!(write.mode, Mode::Overwrite) || write.options.truncate {
+            return Ok(None);
         }
 
-        let doubtful = write.fields.iter().filter(|field| field.nullable && is_required(&field.name));
-        let nulls = doubtful.map(|field| format!("{} IS NULL", dialect.quote(&field.name)));
-        let times = write
-            .fields
-            .iter()
-            .filter(|field| matches!(field.data_type, DataType::Timestamp | DataType::TimestampNtz));
-        let rounded = times.filter_map(|field| {
-            Some(format!(
-                "extract(microseconds FROM {})::int % {} <> 0",
-                dialect.quote(&field.name),
-                time_step(&field.name)?
-            ))
-        });
-        let misfit = Vec::from_iter(nulls.chain(rounded)).join(" OR ");
-        if matches!(write.mode, Mode::Overwrite) && !misfit.is_empty() {
-            let query = format!("SELECT 1 FROM (SELECT * FROM {}) s WHERE {misfit} LIMIT 1", self.counted());
-            existing.refuses_rows = client.number(&query).await? == 1;
+        let is_time =
+            |field: &&Field| matches!(field.data_type, DataType::Timestamp | DataType::TimestampNtz);
+        for field in write.fields.iter().filter(is_time) {
+            let column = existing.info.column(&field.name, &write.table).ok();
+            let Some(step) = column.and_then(|column| column.time_step) else { continue };
+            let is_rounded = match &self.spool {
+                Some(spool) => spool.time_steps.get(&field.name).is_some_and(|own| *own < step),
+                None => {
+                    let name = client.dialect().quote(&field.name);
+                    self.has_row(client, &format!("extract(microseconds FROM {name})::int % {step} <> 0"))
+                        .await?
+                }
+            };
+            if is_rounded {
+                return Ok(Some(&field.name));
+            }
         }
-        Ok(Some(existing))
+        Ok(None)
+    }
+
+    /// Whether a staged row meets this condition. None meets an empty one.
+    async fn has_row(&self, client: &mut Connection, condition: &str) -> Result<bool> {
+        let query = format!("SELECT 1 FROM (SELECT * FROM {}) s WHERE {condition} LIMIT 1", self.counted());
+        Ok(!condition.is_empty() && client.number(&query).await? == 1)
     }
 
     /// Fails unless every chunk that counts is there, whole. Rows of other attempts are kept out.
