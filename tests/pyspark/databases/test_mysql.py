@@ -131,7 +131,17 @@ def test_a_query_may_fill_a_temporary_table():
         """CREATE FUNCTION seven() RETURNS int DETERMINISTIC
            BEGIN CREATE TEMPORARY TABLE scratch AS SELECT 7 AS n; RETURN (SELECT n FROM scratch); END""",
     )
-    assert rows(read(query="SELECT seven() AS n")) == [(7,)]
+    assert rows(read(query="SELECT seven() AS n", readOnly=False)) == [(7,)]
+
+
+def test_a_query_changes_no_table_unasked():
+    server(
+        "CREATE TABLE t (id int)",
+        "DROP FUNCTION IF EXISTS added",
+        "CREATE FUNCTION added() RETURNS int DETERMINISTIC BEGIN INSERT INTO t VALUES (1); RETURN 1; END",
+    )
+    fails(lambda: rows(read(query="SELECT added() AS n")), "a retry would repeat")
+    assert stored("t") == []
 
 
 def test_session_variables():

@@ -329,5 +329,7 @@ def test_a_query_may_call_a_function_that_writes():
     assert rows(read(query="SELECT n FROM report() n").selectExpr("sum(n + 0)")) == [(200_010_000,)]
 
     fails(read(query="SELECT add()", readOnly=True).collect, "read-only")
-    assert read(query="SELECT add()").first() == (2,)
+    fails(read(query="SELECT add()").first, "a retry would repeat")
+    assert stored("t") == [OLD]
+    assert read(query="SELECT add()", readOnly=False).first() == (2,)
     assert stored("t") == [OLD, NEW]

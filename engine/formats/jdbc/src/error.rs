@@ -43,6 +43,13 @@ pub fn unsupported(what: impl Display, instead: &str) -> SourceError {
     SourceError::new(UNSUPPORTED, format!("{what} is not supported; {instead}"))
 }
 
+pub(crate) fn writing_query() -> SourceError {
+    unsupported(
+        "a query that writes, which a retry would repeat,",
+        "nothing was changed. Run it through java.sql.DriverManager, or accept repeats with readOnly=false",
+    )
+}
+
 pub fn other(error: impl Display) -> SourceError {
     SourceError::new(OTHER, error.to_string())
 }

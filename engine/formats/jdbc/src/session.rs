@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionOptions {
-    pub is_read_only: bool,
+    /// The option `readOnly`. Only if it says `false` may a `query` change tables.
+    pub read_only: Option<bool>,
     /// PostgreSQL's `options`, such as `-c search_path=sandbox`.
     pub startup_options: Option<String>,
     /// PostgreSQL's `targetServerType`, in the order of preference.
@@ -37,8 +38,7 @@ impl SessionOptions {
         time_zone: &mut String,
         properties: &mut Properties,
     ) -> Result<Self> {
-        let mut session =
-            Self { is_read_only: properties.flag("readOnly")? == Some(true), ..Self::default() };
+        let mut session = Self { read_only: properties.flag("readOnly")?, ..Self::default() };
         match dialect {
             Dialect::Postgres => {
                 session.startup_options = properties.take("options");

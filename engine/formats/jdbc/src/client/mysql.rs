@@ -134,6 +134,10 @@ fn failed(server: &str, failure: &Error, broken: &'static str) -> SourceError {
     {
         return refused;
     }
+    // ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION
+    if answer.code == 1792 {
+        return error::writing_query();
+    }
     let sqlstate = match (answer.code, answer.state.get(..2).unwrap_or_default()) {
         (1045 | 1698, _) => error::LOGIN,
         (1044 | 1142 | 1143 | 1227, _) => error::NO_RIGHT,

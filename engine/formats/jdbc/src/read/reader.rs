@@ -3,7 +3,7 @@
 use super::snapshot::{BEGIN, Snapshot};
 use crate::client::{Connection, Scan};
 use crate::column::{Column, TypeOptions};
-use crate::error::{CONFLICT, Result, in_task};
+use crate::error::{CONFLICT, Result, in_task, writing_query};
 use crate::values::BatchBuilder;
 use crate::{Dialect, Endpoint, FORMAT, TableName, time};
 use arrow::array::RecordBatch;
@@ -41,6 +41,22 @@ impl Select {
     }
 }
 
+/// What the functions that a user's query calls may change. A task can run twice, and would commit twice.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum AllowedWrites {
+    None,
+    /// Only PostgreSQL tells afterwards which tables a transaction has written.
+    TemporaryTables,
+    All,
+}
+
+/// Counts the lasting tables that this transaction of PostgreSQL has written.
+const WRITTEN_TABLES: &str = "SELECT CASE WHEN txid_current_if_assigned() IS NULL THEN 0 ELSE \
+    (SELECT count(*) FROM pg_locks l JOIN pg_class c ON c.oid = l.relation \
+     WHERE pid = pg_backend_pid() AND mode NOT IN ('AccessShareLock', 'RowShareLock') \
+     AND relpersistence <> 't' AND relkind IN ('r', 'p', 'f', 'm') \
+     AND relnamespace <> 'pg_catalog'::regnamespace) END";
+
 #[derive(Debug, Serialize, Deserialize)]
 pub struct JdbcReader {
     pub(super) endpoint: Endpoint,
@@ -54,8 +70,7 @@ pub struct JdbcReader {
     pub(super) snapshot_id: Option<String>,
     /// A view or a query may call `random()`.
     pub(super) is_plain_table: bool,
-    /// A user's query may call a function that writes, if only to a temporary table.
-    pub(super) may_write: bool,
+    pub(super) writes: AllowedWrites,
     /// In the driver, where it keeps the snapshot open.
     #[serde(skip)]
     pub(super) _snapshot: Option<Arc<Snapshot>>,
@@ -69,9 +84,11 @@ impl JdbcReader {
             client.execute(statement).await?;
         }
         let begin = match dialect {
-            Dialect::Postgres if self.may_write => "BEGIN ISOLATION LEVEL REPEATABLE READ",
+            Dialect::Postgres if self.writes != AllowedWrites::None => {
+                "BEGIN ISOLATION LEVEL REPEATABLE READ"
+            }
             Dialect::Postgres => BEGIN,
-            Dialect::MySql if self.may_write => "START TRANSACTION",
+            Dialect::MySql if self.writes != AllowedWrites::None => "START TRANSACTION",
             Dialect::MySql => "START TRANSACTION READ ONLY",
             Dialect::Sqlite => "PRAGMA query_only = 1",
         };
@@ -103,7 +120,12 @@ impl JdbcReader {
 }
 
 /// The last batch follows the commit, because a consumer that has its rows ends the read.
-async fn read_and_commit(mut client: Connection, scan: Scan, batches: Sender<RecordBatch>) -> Result<()> {
+async fn read_and_commit(
+    mut client: Connection,
+    scan: Scan,
+    batches: Sender<RecordBatch>,
+    writes: AllowedWrites,
+) -> Result<()> {
     let (sender, mut receiver) = tokio::sync::mpsc::channel(1);
     let all_but_last = async {
         let mut last = None;
@@ -117,6 +139,9 @@ async fn read_and_commit(mut client: Connection, scan: Scan, batches: Sender<Rec
     let (read, last) = futures::join!(client.read(scan, sender), all_but_last);
     read?;
 
+    if writes == AllowedWrites::TemporaryTables && client.number(WRITTEN_TABLES).await? > 0 {
+        return Err(writing_query());
+    }
     client.execute("COMMIT").await?;
     if let Some(last) = last {
         let _ = batches.send(last).await;
@@ -162,12 +187,11 @@ impl SplitReader for JdbcReader {
         };
         let (sender, mut receiver) = tokio::sync::mpsc::channel(1);
         // The stream drives the read, so a cancelled query ends it, and its error cannot get lost.
-        let may_write = self.may_write;
+        let writes = self.writes;
         let end = stream::once(async move {
-            if may_write {
-                read_and_commit(client, scan, sender).await
-            } else {
-                client.read(scan, sender).await
+            match writes {
+                AllowedWrites::None => client.read(scan, sender).await,
+                _ => read_and_commit(client, scan, sender, writes).await,
             }
         });
         let error = end.filter_map(|end| std::future::ready(end.err().map(|error| Err(in_task(error)))));

@@ -2,7 +2,7 @@
 
 use super::filters::Translator;
 use super::options::Partitioning;
-use super::reader::{JdbcReader, Select};
+use super::reader::{AllowedWrites, JdbcReader, Select};
 use super::snapshot::Snapshot;
 use crate::client::{Connection, CustomTypes};
 use crate::column::{self, Column, Comparison, arrow_type};
@@ -377,9 +377,12 @@ impl TableProvider for JdbcTable {
             session_init: options.read.session_init.clone(),
             snapshot_id: snapshot.as_ref().map(|snapshot| snapshot.id.clone()),
             is_plain_table: self.table.is_some() && self.bytes.is_some(),
-            may_write: matches!(options.relation, Relation::Subquery(_))
-                && options.endpoint.dialect != Dialect::Sqlite
-                && !options.endpoint.session.is_read_only,
+            writes: match (&options.relation, options.endpoint.session.read_only) {
+                _ if options.endpoint.dialect == Dialect::Sqlite => AllowedWrites::None,
+                (Relation::Subquery(_), Some(false)) => AllowedWrites::All,
+                (Relation::Subquery(_), None) if snapshot.is_some() => AllowedWrites::TemporaryTables,
+                _ => AllowedWrites::None,
+            },
             _snapshot: snapshot,
         };
         Ok(Arc::new(SplitScanExec::new(

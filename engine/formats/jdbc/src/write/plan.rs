@@ -65,7 +65,7 @@ impl JdbcWrite {
     ) -> Result<Planned> {
         let mut endpoint = given.endpoint.clone();
         endpoint.check_not_shadowed("a change of rows")?;
-        if endpoint.session.is_read_only {
+        if endpoint.session.read_only == Some(true) {
             return Err(invalid("the connection has readOnly=true; write through another"));
         }
 
