@@ -10,7 +10,7 @@ use firesteel_sources::catalog::{
     BUCKETS, Catalog, CatalogError, DEFAULT_CATALOG, DatabaseMetadata, FunctionMetadata, Properties,
     REGISTERED_PARTITIONS, Result, TableMetadata,
 };
-use firesteel_sources::partitions::{PartitionCatalog, PartitionFilter, partition_values};
+use firesteel_sources::partitions::{Metastore, PartitionCatalog, PartitionFilter, partition_values};
 use firesteel_sources::warehouse::{
     Storage, WarehouseSettings, normalized, refuse_secrets_of_database, refuse_secrets_of_table,
 };
@@ -108,7 +108,7 @@ impl Catalog for MetastoreCatalog {
         DEFAULT_CATALOG
     }
 
-    fn metastore(&self) -> Option<&dyn PartitionCatalog> {
+    fn metastore(&self) -> Option<&dyn Metastore> {
         Some(self)
     }
 

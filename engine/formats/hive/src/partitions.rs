@@ -7,7 +7,7 @@ use crate::replacement::Replacement;
 use async_trait::async_trait;
 use firesteel_sources::catalog::{HIVE_SERDE, Properties, Result, TableMetadata};
 use firesteel_sources::partitions::{
-    CatalogPartition, PartitionCatalog, PartitionFilter, PartitionValues, ReplacedEntry,
+    CatalogPartition, Metastore, PartitionCatalog, PartitionFilter, PartitionValues, ReplacedEntry,
 };
 
 /// Returns whether there were any.
@@ -53,15 +53,6 @@ impl MetastoreCatalog {
 
 #[async_trait]
 impl PartitionCatalog for MetastoreCatalog {
-    async fn replace_entry(
-        &self,
-        old: Option<&TableMetadata>,
-        new: &TableMetadata,
-        partitions: &[CatalogPartition],
-    ) -> Result<Box<dyn ReplacedEntry>> {
-        Ok(Box::new(Replacement::of(self, old, new, partitions).await?))
-    }
-
     async fn list_partitions(
         &self,
         table: &TableMetadata,
@@ -127,6 +118,18 @@ impl PartitionCatalog for MetastoreCatalog {
             self.delete_directory(&location).await?;
         }
         Ok(())
+    }
+}
+
+#[async_trait]
+impl Metastore for MetastoreCatalog {
+    async fn replace_entry(
+        &self,
+        old: Option<&TableMetadata>,
+        new: &TableMetadata,
+        partitions: &[CatalogPartition],
+    ) -> Result<Box<dyn ReplacedEntry>> {
+        Ok(Box::new(Replacement::of(self, old, new, partitions).await?))
     }
 
     async fn remove_statistics(&self, table: &TableMetadata, written: &[PartitionValues]) -> Result<()> {

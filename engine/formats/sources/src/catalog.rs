@@ -3,7 +3,7 @@
 //! Nothing is cached: each call sees what other applications have done. Names of databases and tables are compared without case.
 
 use crate::SourceError;
-use crate::partitions::PartitionCatalog;
+use crate::partitions::Metastore;
 use crate::warehouse::{Warehouse, WarehouseSettings};
 use async_trait::async_trait;
 use datafusion::error::DataFusionError;
@@ -25,8 +25,11 @@ pub const HIDDEN: &str = "firesteel.table.";
 pub const BUCKETS: &str = "firesteel.table.buckets";
 /// Marks a table that was created with `STORED AS`.
 pub const HIVE_SERDE: &str = "firesteel.table.hiveSerde";
-/// Marks a table whose partitions are those that its [`PartitionCatalog`] has, not its directories.
+/// Marks a table whose partitions are those that its [`Metastore`] has, not its directories.
 pub const REGISTERED_PARTITIONS: &str = "firesteel.table.registeredPartitions";
+/// The partitions of an external table in the warehouse: their directories below the table's, one a line.
+/// Without it, each directory is a partition.
+pub const PARTITION_LIST: &str = "firesteel.table.partitions";
 /// What keeps us from reading and writing another engine's table.
 pub const UNSUPPORTED: &str = "firesteel.table.unsupported";
 /// How often a change is tried when other applications change the same table.
@@ -193,6 +196,11 @@ pub enum CatalogError {
          pass credentials as settings (firesteel.store.*), or use a temporary view"
     )]
     Secret(String),
+    #[error(
+        "a partition of {0} has to lie in its own directory NAME=VALUE below the table's; only a metastore \
+         takes another LOCATION"
+    )]
+    PartitionElsewhere(String),
     #[error("{file} is no valid description: {why}; restore or remove the file")]
     Corrupt { file: String, why: String },
     #[error(
@@ -242,7 +250,7 @@ impl CatalogError {
             Self::NoTable(_) | Self::NotDropped(_) => "42P01",
             Self::Denied(_) | Self::NotWritable(_) => "42501",
             Self::Synced { .. } => "55006",
-            Self::Unguarded => "0A000",
+            Self::Unguarded | Self::PartitionElsewhere(_) => "0A000",
             Self::DatabaseExists(_) => "42P06",
             Self::TableExists(_) | Self::NameTaken(_) => "42P07",
             Self::DatabaseNotEmpty(_) => "2BP01",
@@ -273,7 +281,7 @@ pub trait Catalog: Debug + Send + Sync {
     }
 
     /// `None` unless it is a Hive Metastore or Glue.
-    fn metastore(&self) -> Option<&dyn PartitionCatalog> {
+    fn metastore(&self) -> Option<&dyn Metastore> {
         None
     }
 

@@ -1,4 +1,4 @@
-//! Partitions that a metastore has registered. A directory that it does not name has no rows.
+//! Partitions that a catalog has registered. A directory that it does not name has no rows.
 
 use crate::catalog::{Properties, Result, TableMetadata};
 use crate::files::hive;
@@ -67,14 +67,6 @@ pub trait ReplacedEntry: Send + Sync {
 
 #[async_trait]
 pub trait PartitionCatalog: Send + Sync {
-    /// Enters a table with its partitions, in the place of `old`. After an error the old one is there, unless the error says otherwise.
-    async fn replace_entry(
-        &self,
-        old: Option<&TableMetadata>,
-        new: &TableMetadata,
-        partitions: &[CatalogPartition],
-    ) -> Result<Box<dyn ReplacedEntry>>;
-
     async fn list_partitions(
         &self,
         table: &TableMetadata,
@@ -101,6 +93,19 @@ pub trait PartitionCatalog: Send + Sync {
         dropped: &[PartitionValues],
         deletes_files: bool,
     ) -> Result<()>;
+}
+
+/// A Hive Metastore, or Glue.
+#[async_trait]
+pub trait Metastore: PartitionCatalog {
+    /// Enters a table with its partitions, in the place of `old`. After an error the old one is there, unless
+    /// the error says otherwise.
+    async fn replace_entry(
+        &self,
+        old: Option<&TableMetadata>,
+        new: &TableMetadata,
+        partitions: &[CatalogPartition],
+    ) -> Result<Box<dyn ReplacedEntry>>;
 
     /// After a write to the table and these partitions. Other engines would plan by the old figures, or answer with them.
     async fn remove_statistics(&self, table: &TableMetadata, written: &[PartitionValues]) -> Result<()>;

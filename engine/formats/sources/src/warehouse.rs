@@ -16,6 +16,7 @@ mod functions;
 mod grants;
 mod guard;
 mod location;
+mod partitions;
 mod root;
 mod storage;
 

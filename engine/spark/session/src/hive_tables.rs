@@ -124,7 +124,7 @@ impl StatementContext<'_> {
 
         // Partition discovery descends by itself.
         let is_recursive = self.is_left_to_hive(table)
-            && (table.partition_by().is_empty() || table.registered_partitions().is_some())
+            && (table.partition_by().is_empty() || table.is_in_metastore())
             && self.hadoop_setting(&names).as_deref() == Some("true");
         Options::from_iter(is_recursive.then(|| ("recursivefilelookup".to_owned(), "true".to_owned())))
     }

@@ -204,6 +204,9 @@ impl TableProvider for StoredTable {
                 "{name} is a view, and cannot be written\nhint: insert into the table that it reads"
             );
         };
+        if self.metadata.properties.contains_key(firesteel_sources::catalog::PARTITION_LIST) {
+            return plan_err!("{name} has a list of its partitions\nhint: --dialect spark writes to it");
+        }
         if let Some(warehouse) = self.catalog.warehouse() {
             warehouse
                 .authorize_table(&self.metadata.database, &self.metadata.name, Privilege::Modify)

@@ -5,7 +5,8 @@
 
 use super::location::{below, normalized};
 use crate::catalog::{
-    CatalogError, DatabaseMetadata, Properties, Result, TableFiles, TableKind, TableMetadata, ViewDefinition,
+    CatalogError, DatabaseMetadata, PARTITION_LIST, Properties, Result, TableFiles, TableKind, TableMetadata,
+    ViewDefinition,
 };
 use bytes::Bytes;
 use firesteel_common::{gives_access, names_a_secret};
@@ -184,7 +185,8 @@ fn refuse_pairs(what: &str, pairs: &Properties) -> Result<()> {
     let is_secret = |key: &str, value: &str| {
         (names_a_secret(key) && !value.is_empty()) || gives_access(value) || gives_access(key)
     };
-    match pairs.iter().find(|(key, value)| is_secret(key, value)) {
+    // A partition may be called `token=…`.
+    match pairs.iter().find(|(key, value)| *key != PARTITION_LIST && is_secret(key, value)) {
         Some((key, _)) => {
             Err(CatalogError::Secret(format!("the {what} `{}`", firesteel_common::redacted(key))))
         }

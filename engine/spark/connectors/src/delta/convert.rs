@@ -90,9 +90,10 @@ fn write_log(
     // VACUUM would delete a file that is left out.
     let mut options = Options::from([("recursivefilelookup".to_owned(), "true".to_owned())]);
     let found = cx.with_files(async |files| scan::find(&files, Some(partitions), &options, &paths).await)?;
-    if table.is_some() {
-        let own =
-            cx.with_files(async |files| scan::find(&files, Some(partitions), &no_options, &paths).await)?;
+    if let Some(table) = table {
+        let listed = cx.scanned_partitions(table)?.map(|list| (scan::ONLY_PARTITIONS.to_owned(), list));
+        let listed = Options::from_iter(listed);
+        let own = cx.with_files(async |files| scan::find(&files, Some(partitions), &listed, &paths).await)?;
         if own.files.len() < found.files.len() {
             return Err(Condition::unsupported(
                 "converting a table whose directory has other Parquet files, too",

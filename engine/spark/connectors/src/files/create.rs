@@ -3,7 +3,7 @@
 use super::entry::NewEntry;
 use super::write::{Destination, write_files};
 use crate::{FileConnector, lost_partitions};
-use firesteel_sources::catalog::{TableFiles, TableMetadata};
+use firesteel_sources::catalog::{PARTITION_LIST, TableFiles, TableMetadata};
 use firesteel_sources::directory::{
     self, Directory, DirectoryTarget, DirectoryWrite, IfExists, OverwriteScope,
 };
@@ -37,6 +37,16 @@ pub fn declare(cx: &StatementContext<'_>, new: TableDefinition) -> Result<(), Co
         Some(old) if old.is_in_metastore() => return replace_by_empty(cx, &name, old, &table),
         Some(old) if table.managed_location().is_some() => cx.delete_rows(old, None)?,
         _ => {}
+    }
+
+    if cx.takes_partition_list(&Table::stored(&name.catalog, table.clone())?)? {
+        table.properties.insert(PARTITION_LIST.to_owned(), String::new());
+        if cx.has_directory(table.files().map_or("", |files| &files.location))? {
+            cx.engine.notify(format!(
+                "as in Spark, {0} has no partition until MSCK REPAIR TABLE {0}, ADD PARTITION or a write adds it",
+                table.name
+            ));
+        }
     }
     match cx.store(&name, &table, old.is_some()) {
         Err(error) if error.name == "TABLE_OR_VIEW_ALREADY_EXISTS" && new.if_not_exists => Ok(()),
@@ -212,12 +222,17 @@ fn write_and_store(
             }
         }),
     };
+    // Until a warehouse's table has its list, it shows all its directories.
+    let has_own_list = !is_managed && !declared.partition_by().is_empty();
     if outcome.is_ok()
-        && declared.is_in_metastore()
+        && (declared.is_in_metastore() || has_own_list)
         && !is_entered
         && let Some(created) = cx.load(name)?
     {
-        cx.recover_partitions(&created, true, false)?;
+        match created.is_in_metastore() {
+            true => cx.recover_partitions(&created, true, false)?,
+            false => drop(cx.with_partition_list(&created)?),
+        }
     }
 
     outcome.or_else(|error| {

@@ -35,7 +35,7 @@ pub fn for_hive<'a>(cx: &StatementContext<'a>, table: &Table, options: &mut Opti
     cx.clone()
 }
 
-/// Only calls `write` for a table of the warehouse.
+/// Only calls `write` for a warehouse's table without a list of partitions.
 pub fn insert(
     cx: &StatementContext<'_>,
     table: &Table,
@@ -66,7 +66,7 @@ fn write_partitions(
     destination: Destination<'_>,
     write: impl FnOnce(Destination<'_>) -> Result<(), Condition>,
 ) -> Result<Vec<PartitionValues>, Condition> {
-    let Some((metastore, entry)) = table.metastore() else { return Ok(Vec::new()) };
+    let Some((metastore, entry)) = table.registered_partitions() else { return Ok(Vec::new()) };
     let empty = Expression::Literal(Literal::String(String::new()));
     if let Some((column, _)) =
         request.static_partition.iter().find(|(_, value)| table.is_hive_serde() && *value == empty)
@@ -116,6 +116,7 @@ fn write_partitions(
         runtime,
         overwrites,
         refuses_old_files: request.mode == WriteMode::Append
+            && table.is_in_metastore()
             && cx.is_left_to_hive(table)
             && entry.managed_location().is_none(),
         named: only,

@@ -1,4 +1,4 @@
-//! What a write changes of the partitions that a metastore has registered.
+//! What a write changes of the partitions that a catalog has registered.
 
 use async_trait::async_trait;
 use datafusion::error::{DataFusionError, Result};
@@ -92,7 +92,7 @@ pub async fn check_holds_no_other(
     partition: &CatalogPartition,
     replaced: &[PartitionValues],
 ) -> Result<()> {
-    let Some((metastore, entry)) = table.metastore() else { return Ok(()) };
+    let Some((metastore, entry)) = table.registered_partitions() else { return Ok(()) };
     let address = Address::parse(&partition.location).map_err(carried)?;
     let path = address.path().map_err(carried)?;
     if !directory::has_directories(runtime, &address.store, &path).await? {
@@ -119,7 +119,7 @@ pub async fn check_holds_no_other(
 impl CatalogChange for Registration {
     async fn prepare(&self, messages: &[CommitMessage]) -> Result<Vec<OwnLocation>> {
         let table = &self.table;
-        let Some((metastore, entry)) = table.metastore() else { return Ok(Vec::new()) };
+        let Some((metastore, entry)) = table.registered_partitions() else { return Ok(Vec::new()) };
         let mut written = written_partitions(messages);
         written.extend(self.named.clone());
 
@@ -167,7 +167,7 @@ impl CatalogChange for Registration {
     }
 
     async fn apply(&self) -> Result<()> {
-        let Some((metastore, entry)) = self.table.metastore() else { return Ok(()) };
+        let Some((metastore, entry)) = self.table.registered_partitions() else { return Ok(()) };
         let mut state = self.state.lock().await;
 
         // Anew: while this write has waited for the lock, another may have added or dropped some.
@@ -186,7 +186,7 @@ impl CatalogChange for Registration {
     }
 
     async fn undo(&self) -> Result<()> {
-        let Some((metastore, entry)) = self.table.metastore() else { return Ok(()) };
+        let Some((metastore, entry)) = self.table.registered_partitions() else { return Ok(()) };
         let state = self.state.lock().await;
         let storage = Storage::Durable(Arc::clone(&self.runtime));
 

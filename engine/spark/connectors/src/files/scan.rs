@@ -2,7 +2,7 @@
 
 use firesteel_sources::replacement::is_of_another_definition;
 use firesteel_spark_files::place::{self, Address};
-use firesteel_spark_files::scan::{OF_A_TABLE, read_partitions};
+use firesteel_spark_files::scan::{OF_A_TABLE, ONLY_PARTITIONS, read_partitions};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::catalog::{Names, Table, local, not_a_table};
 use firesteel_spark_session::errors::of_engine;
@@ -27,7 +27,10 @@ pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result
     let fields: Vec<_> = declared.iter().cloned().map(Field::with_lengths_in_metadata).collect();
     let schema = DataType::Struct(fields.clone());
     let paths = std::slice::from_ref(&files.location);
-    let scan = if table.registered_partitions().is_some() && !has_stream_log(names, table)? {
+    let scan = if table.is_in_metastore()
+        && table.registered_partitions().is_some()
+        && !has_stream_log(names, table)?
+    {
         let catalog = table.stored_name()?.catalog;
         names.cx.check_files(Direction::Read, Some(&files.format), &options)?;
         names.cx.with_files(async |files| read_partitions(&files, catalog, metadata, &fields, &options).await)
@@ -35,18 +38,9 @@ pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result
         // A store that cannot be opened must not look like a table without files.
         names.cx.check_store(&files.location)?;
         names.cx.with_files(async |own| own.location(&files.location))?;
-        match names.cx.live_directories(table)? {
-            None => names.cx.read(Some(&files.format), Some(&schema), &options, paths),
-            Some(none) if none.is_empty() => {
-                return local(None, Some(&schema))?.padded(&declared, names, &names.cx.functions);
-            }
-            Some(directories) => {
-                let mut options = options;
-                options.insert("basepath".to_owned(), files.location.clone());
-                // A directory that has gone since the listing must not look like a table without files.
-                Ok(names.cx.read(Some(&files.format), Some(&schema), &options, &directories)?)
-            }
-        }
+        let mut options = options;
+        options.extend(names.cx.scanned_partitions(table)?.map(|list| (ONLY_PARTITIONS.to_owned(), list)));
+        names.cx.read(Some(&files.format), Some(&schema), &options, paths)
     };
 
     let rows = match scan {

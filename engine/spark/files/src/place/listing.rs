@@ -37,6 +37,8 @@ pub struct Listing<'a> {
     pub infers_types: bool,
     pub infers_ntz: bool,
     pub strays: StrayDirectories,
+    /// Directories below the path, such as `year=2024/month=1`. The files of all others are left out.
+    pub only_partitions: Option<BTreeSet<&'a str>>,
 }
 
 /// What becomes of directories whose partitions, if they have any, begin elsewhere than those of the others below a path.
@@ -131,6 +133,9 @@ pub async fn find(
             let name = below.last().map_or("", String::as_str);
             let modified = file.last_modified.timestamp_millis() * 1000;
             !below.iter().any(|name| is_hidden(name))
+                && listing.only_partitions.as_ref().is_none_or(|only| {
+                    (1..below.len()).any(|depth| only.contains(below[..depth].join("/").as_str()))
+                })
                 && before.is_none_or(|before| modified < before)
                 && after.is_none_or(|after| modified > after)
                 && wanted.as_ref().is_none_or(|wanted| wanted.matches(name))

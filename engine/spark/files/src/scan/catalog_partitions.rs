@@ -18,7 +18,7 @@ use firesteel_sources::catalog::{Catalog, HIVE_SERDE, TableMetadata};
 use firesteel_sources::directory::committed_files;
 use firesteel_sources::files::hive::NULL_NAME;
 use firesteel_sources::files::listing::is_hidden;
-use firesteel_sources::partitions::{PartitionCatalog, PartitionFilter, PartitionValues};
+use firesteel_sources::partitions::{Metastore, PartitionFilter, PartitionValues};
 use firesteel_spark_functions as functions;
 use firesteel_spark_tree::{Condition, DataType, Field, Options, SqlConf};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
@@ -105,7 +105,7 @@ impl CatalogPartitions {
         &self.session.conf
     }
 
-    fn metastore(&self) -> Result<&dyn PartitionCatalog> {
+    fn metastore(&self) -> Result<&dyn Metastore> {
         self.catalog
             .metastore()
             .ok_or_else(|| internal_datafusion_err!("registered partitions without a metastore"))

@@ -156,8 +156,15 @@ pub async fn read(
         }
         _ => find(files, schema, options, paths).await?,
     };
-    read_found(files, kind, schema, options, found).await
+
+    // Options travel to executors, and this one can be long.
+    let options = options.iter().filter(|(name, _)| *name != ONLY_PARTITIONS);
+    let options = options.map(|(name, value)| (name.clone(), value.clone())).collect();
+    read_found(files, kind, schema, &options, found).await
 }
+
+/// An option with the only directories below a table's that are read, one a line.
+pub const ONLY_PARTITIONS: &str = "only partitions";
 
 /// An option that says that the path is the directory of a table in a catalog. No user's option has a blank.
 pub const OF_A_TABLE: &str = "of a table";
@@ -195,6 +202,7 @@ async fn find_with_warm_up(
     };
     let listing = Listing {
         strays,
+        only_partitions: options.get(ONLY_PARTITIONS).map(|list| list.lines().collect()),
         paths,
         options,
         schema,

@@ -4,7 +4,7 @@ use super::clustering::{forget_cluster_by, record_clustering};
 use super::{Table, TableName, column_index, columns, not_a_table, not_a_view};
 use crate::context::StatementContext;
 use firesteel_sources::authorization::Privilege;
-use firesteel_sources::catalog::{Properties, TableKind, TableMetadata};
+use firesteel_sources::catalog::{PARTITION_LIST, Properties, TableKind, TableMetadata};
 use firesteel_spark_tree::{
     ColumnChange, ColumnPosition, Condition, DataType, Field, MetadataChange, PartitionTransform,
     TableChange, TableDefinition, ViewDefinition,
@@ -247,6 +247,12 @@ fn with_columns(table: &TableMetadata, columns: Vec<Field>) -> TableMetadata {
 
 /// A managed table would later delete files that were never its own.
 fn moved(table: &TableMetadata, location: &str) -> Result<TableMetadata, Condition> {
+    // In Spark they would stay where they are, and here they can only lie below the table.
+    if table.properties.get(PARTITION_LIST).is_some_and(|list| !list.is_empty()) {
+        return Err(Condition::unsupported("SET LOCATION of a table that has partitions")
+            .instead("CREATE OR REPLACE TABLE … LOCATION, followed by MSCK REPAIR TABLE"));
+    }
+
     let mut table = table.clone();
     match &mut table.kind {
         TableKind::Table(files) if !files.is_managed => location.clone_into(&mut files.location),

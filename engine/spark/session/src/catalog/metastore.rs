@@ -1,28 +1,28 @@
-//! What differs for the tables of a Hive Metastore or of Glue.
+//! What differs for the tables of a Hive Metastore or of Glue, and for all whose partitions are registered.
 
 use super::commands::Arguments;
 use super::partitions::{not_found, only_checks};
 use super::{Definition, Table};
 use crate::context::StatementContext;
 use crate::errors::of_engine;
-use firesteel_sources::catalog::{REGISTERED_PARTITIONS, TableMetadata, UNSUPPORTED};
+use firesteel_sources::catalog::{PARTITION_LIST, REGISTERED_PARTITIONS, TableMetadata, UNSUPPORTED};
 use firesteel_sources::directory::committed_files;
 use firesteel_sources::files::directories::is_directory;
 use firesteel_sources::files::hive::Partition;
 use firesteel_sources::files::listing::is_hidden;
 use firesteel_sources::partitions::{
-    CatalogPartition, PartitionCatalog, PartitionFilter, PartitionValues, partition_name, partition_values,
+    CatalogPartition, Metastore, PartitionCatalog, PartitionFilter, PartitionValues, partition_name,
+    partition_values,
 };
+use firesteel_sources::warehouse::{below, normalized};
 use firesteel_spark_files::Location;
 use firesteel_spark_files::place::{self, Address};
 use firesteel_spark_tree::Condition;
 use futures::TryStreamExt;
 use std::collections::{BTreeMap, BTreeSet};
 
-type InMetastore<'a> = (&'a dyn PartitionCatalog, &'a TableMetadata);
-
 impl Table {
-    pub fn metastore(&self) -> Option<InMetastore<'_>> {
+    pub fn metastore(&self) -> Option<(&dyn Metastore, &TableMetadata)> {
         let Definition::Stored(catalog, entry) = &self.definition else { return None };
         Some((catalog.metastore()?, entry))
     }
@@ -32,8 +32,13 @@ impl Table {
     }
 
     /// `None` if its partitions are its directories, or if it has none.
-    pub fn registered_partitions(&self) -> Option<InMetastore<'_>> {
-        self.metastore().filter(|_| self.property(REGISTERED_PARTITIONS).is_some())
+    pub fn registered_partitions(&self) -> Option<(&dyn PartitionCatalog, &TableMetadata)> {
+        let Definition::Stored(catalog, entry) = &self.definition else { return None };
+        let partitions: &dyn PartitionCatalog = match catalog.metastore() {
+            Some(metastore) => self.property(REGISTERED_PARTITIONS).map(|_| metastore)?,
+            None => self.property(PARTITION_LIST).and(catalog.warehouse())?,
+        };
+        Some((partitions, entry))
     }
 
     /// Fails for a table of a kind that only other engines read and write.
@@ -97,7 +102,13 @@ impl StatementContext<'_> {
             Some(path) if !path.starts_with('/') && !path.contains(":/") => {
                 partition.location = format!("{}/{path}", table.location())
             }
-            Some(path) => partition.location = self.location(path)?,
+            Some(path) if table.is_in_metastore() => partition.location = self.location(path)?,
+            Some(path) => {
+                let given = normalized(&self.location(path)?);
+                let inside = below(&given, &normalized(table.location()));
+                partition.location =
+                    inside.map_or(given.clone(), |name| format!("{}/{name}", table.location()));
+            }
             None => {}
         }
 
@@ -106,7 +117,8 @@ impl StatementContext<'_> {
             (None, false) => self.in_catalog(metastore.add_partitions(entry, &[partition])),
             (None, true) => Err(not_found(table)),
             (Some(_), true) => self.in_catalog(metastore.set_partition_location(entry, &partition)),
-            (Some(_), false) if flag("if_exists") => Ok(()),
+            // A script may run again over a warehouse, where Spark's would have begun without the table.
+            (Some(_), false) if flag("if_exists") || !table.is_in_metastore() => Ok(()),
             (Some(_), false) => {
                 let message = format!(
                     "this partition of `{}` already exists; ADD IF NOT EXISTS leaves it as it is",
@@ -119,9 +131,8 @@ impl StatementContext<'_> {
 
     /// `MSCK REPAIR`: registers the directories that have files, and drops the partitions that have no directory.
     pub fn recover_partitions(&self, table: &Table, adds: bool, drops: bool) -> Result<(), Condition> {
-        let Some((metastore, entry)) = table.registered_partitions() else {
-            return self.reveal_partitions(table, |_| adds);
-        };
+        let table = &self.with_partition_list(table)?;
+        let Some((metastore, entry)) = table.registered_partitions() else { return Ok(()) };
         let registered =
             BTreeSet::from_iter(self.in_catalog(metastore.list_partitions(entry, &PartitionFilter::ALL))?);
         let mut found = self.partition_directories(table)?;
@@ -145,7 +156,7 @@ impl StatementContext<'_> {
         self.in_catalog(metastore.add_partitions(entry, &Vec::from_iter(new)))
     }
 
-    pub(super) fn has_directory(&self, location: &str) -> Result<bool, Condition> {
+    pub fn has_directory(&self, location: &str) -> Result<bool, Condition> {
         self.with_files(async |files| {
             let Location { store, root, .. } = files.location(location)?;
             Ok(is_directory(store.as_ref(), &root).await

@@ -1,8 +1,9 @@
-//! The partitions of a table: the directories that have files, and those that `ADD PARTITION` has named. A metastore has its own list.
+//! The partitions of a table. Unless they are registered, they are the directories that have files, and those
+//! that `ADD PARTITION` has named.
 
 use super::Table;
 use super::commands::Arguments;
-use super::dropped_partitions::{PartitionFiles, name_hash};
+use super::partition_list::{PartitionFiles, name_hash};
 use crate::constants::text_of;
 use crate::context::StatementContext;
 use crate::errors::internal;
@@ -13,7 +14,7 @@ use firesteel_spark_tree::{Condition, DataType, Expression, Field, Literal, Opti
 use std::collections::BTreeSet;
 
 /// A hidden property: the directories of partitions that exist without files, one a line.
-const DECLARED: &str = "firesteel.table.emptyPartitions";
+pub(super) const DECLARED: &str = "firesteel.table.emptyPartitions";
 
 pub struct NamedPartition {
     /// `year=2024/month=1`
@@ -126,14 +127,15 @@ impl StatementContext<'_> {
             let Some(value) = arguments.get(&format!("partition.{}", field.name.to_lowercase())) else {
                 continue;
             };
-            if table.is_in_metastore() && value.is_empty() {
+            let is_registered = table.registered_partitions().is_some();
+            if is_registered && value.is_empty() {
                 return Err(empty_partition_value(&field.name));
             }
 
-            // In a metastore, '01' and 1 must not become two partitions.
+            // In a catalog's list, '01' and 1 must not become two partitions.
             let keeps_text =
                 self.functions.conf.flag("spark.sql.legacy.skipTypeValidationOnAlterPartition", false);
-            let text = match table.is_in_metastore() && !keeps_text && value != hive::NULL_NAME {
+            let text = match is_registered && !keeps_text && value != hive::NULL_NAME {
                 true => self
                     .partition_value(&field, &Expression::Literal(Literal::String(value.clone())))?
                     .unwrap_or(value.clone()),
@@ -192,6 +194,7 @@ impl StatementContext<'_> {
     }
 
     pub fn add_partition(&self, table: &Table, arguments: &Arguments) -> Result<(), Condition> {
+        let table = &self.with_partition_list(table)?;
         if table.registered_partitions().is_some() {
             self.register_partition(
                 table,
@@ -204,10 +207,6 @@ impl StatementContext<'_> {
         } else if !only_checks(arguments) && self.selected_partitions(table, arguments)?.is_empty() {
             let directory = self.whole_partition(table, arguments)?;
             self.change_declared(table, |declared| declared.extend([directory.clone()]))?;
-            let is_added = |partition: &str| {
-                partition.split('/').zip(directory.split('/')).all(|(own, added)| hive::is_same(own, added))
-            };
-            self.reveal_partitions(table, is_added)?;
         }
         self.session.cache().refresh(&table.subject());
         Ok(())
@@ -220,12 +219,12 @@ impl StatementContext<'_> {
         arguments: &Arguments,
         drops: bool,
     ) -> Result<(), Condition> {
+        let table = &if drops { self.with_partition_list(table)? } else { table.clone() };
         let partitions = self.selected_partitions(table, arguments)?;
         let is_managed = table.files().is_some_and(|files| files.is_managed);
         let registered = table.registered_partitions();
         let loses_files = || self.directories(table).map(|filled| !partitions.is_disjoint(&filled));
-        let hides = drops && !is_managed && !table.is_in_metastore() && self.has_plain_partitions(table)?;
-        if !is_managed && !hides && if registered.is_some() { !drops } else { loses_files()? } {
+        if !is_managed && if registered.is_some() { !drops } else { loses_files()? } {
             return Err(Condition::unsupported("dropping or truncating a partition of an external table")
                 .instead("removing the directory"));
         }
@@ -244,12 +243,7 @@ impl StatementContext<'_> {
             return self.changed(table.location());
         }
 
-        if hides {
-            self.check_no_transaction("DROP PARTITION")?;
-            self.hide_partitions(table, &partitions)?;
-        } else {
-            partitions.iter().try_for_each(|partition| self.delete_rows(table, Some(partition)))?;
-        }
+        partitions.iter().try_for_each(|partition| self.delete_rows(table, Some(partition)))?;
         if registered.is_some() {
             return Ok(());
         }
@@ -257,13 +251,6 @@ impl StatementContext<'_> {
             true => declared.retain(|partition| !partitions.contains(partition)),
             false => declared.extend(partitions.clone()),
         })
-    }
-
-    /// False for a lake table and for a stream's sink, whose logs say which files count.
-    fn has_plain_partitions(&self, table: &Table) -> Result<bool, Condition> {
-        let is_built_in =
-            table.files().is_some_and(|files| firesteel_spark_files::is_built_in(&files.format));
-        Ok(is_built_in && !self.has_directory(&format!("{}/_spark_metadata", table.location()))?)
     }
 
     fn change_declared(
