@@ -32,24 +32,40 @@ def test_append(fault, kind):
     proxy.sweep(fault, lambda: writer.save(path), lambda: len(spark.read.load(path, kind).collect()))
 
 
-def test_a_write_behind_sparks_commit_is_reported(tmp_path):
+def test_a_table_of_sparks_is_taken_over_but_not_shared(tmp_path):
     spark.range(1).write.save(str(tmp_path / "t"), "delta")
     commit = (tmp_path / "t/_delta_log/00000000000000000000.json").read_text().splitlines()
     lines = [line.replace("Firesteel/", "Apache-Spark/") for line in commit if not line.startswith('{"add"')]
-
     path = "s3a://tables/of_spark"
-    files = spark._jvm.org.apache.hadoop.fs
-    first = files.Path(f"{path}/_delta_log/00000000000000000000.json")
-    stream = first.getFileSystem(spark._jsc.hadoopConfiguration()).create(first)
-    stream.write(bytearray("\n".join(lines).encode()))
-    stream.close()
 
-    # A query keeps its notices in its checkpoint.
-    for _ in range(2):
-        spark.range(1).write.save(str(tmp_path / "in"), "delta", "append")
-        writer = spark.readStream.load(str(tmp_path / "in"), "delta").writeStream.trigger(availableNow=True)
-        writer.start(path, "delta", checkpointLocation=str(tmp_path / "checkpoint")).awaitTermination()
-        assert (tmp_path / "checkpoint/firesteel-history").read_text().count("is another engine's") == 1
+    def commit_as_spark(version):
+        files = spark._jvm.org.apache.hadoop.fs
+        file = files.Path(f"{path}/_delta_log/{version:020}.json")
+        stream = file.getFileSystem(spark._jsc.hadoopConfiguration()).create(file)
+        stream.write(bytearray("\n".join(lines if version == 0 else lines[:1]).encode()))
+        stream.close()
+
+    def append():
+        spark.range(1).write.save(path, "delta", "append")
+
+    def accept(commits):
+        spark.sql(f"ALTER TABLE delta.`{path}` SET TBLPROPERTIES ('firesteel.sparkCommitsUpTo' = '{commits}')")
+
+    commit_as_spark(0)
+    commit_as_spark(1)
+    append()
+
+    for version in [3, 6]:
+        commit_as_spark(version)
+        with pytest.raises(PySparkException, match=f"TWO_WRITERS.*UpTo' = '{version}'"):
+            append()
+        accept(version)
+        append()
+
+    accept("any")
+    commit_as_spark(10)
+    append()
+    assert spark.read.load(path, "delta").count() == 4
 
 
 def test_nothing_is_written_without_its_encryption():

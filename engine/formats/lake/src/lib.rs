@@ -23,6 +23,7 @@ pub mod statistics;
 mod table;
 mod transaction;
 mod transform;
+pub mod two_writers;
 
 pub use cache::FileCache;
 pub use catalog::{CatalogAdapter, LakeCatalog};

@@ -37,4 +37,5 @@ mod store;
 mod strategies;
 mod table;
 mod transforms;
+mod two_writers;
 mod versions;

@@ -78,21 +78,7 @@ pub(super) fn commit_or_keep(cx: &StatementContext<'_>, change: Transaction) -> 
     Ok(())
 }
 
-/// Spark would overwrite a commit of ours that takes the same version, and neither writer would notice.
-fn report_unconditional_writer(cx: &StatementContext<'_>, table: &dyn LakeTable) -> Result<(), Condition> {
-    let is_on_s3 = table.location().starts_with("s3");
-    if is_on_s3 && table.exists() && cx.wait(table.has_unconditional_writer())? {
-        cx.record_event(format!(
-            "the last commit of {} is another engine's. If Spark commits on S3 in the same moment as Firesteel, \
-             one commit is lost; let only one of them write this table at a time",
-            table.name()
-        ));
-    }
-    Ok(())
-}
-
 fn commit_together(cx: &StatementContext<'_>, changes: &[Transaction]) -> Result<(), Condition> {
-    changes.iter().try_for_each(|change| report_unconditional_writer(cx, change.base().as_ref()))?;
     for done in cx.wait(commit_all(changes))??.into_iter().filter(|done| done.added + done.removed > 0) {
         let files = CommittedFiles {
             table: &firesteel_common::redacted(&done.location),

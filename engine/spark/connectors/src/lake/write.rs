@@ -18,6 +18,7 @@ use firesteel_common::warehouse::UNDROP_DAYS;
 use firesteel_lake::definition::index_of;
 use firesteel_lake::evolution::{OtherTypes, merged};
 use firesteel_lake::row_deletes::{DeleteEncoding, RowDeletes};
+use firesteel_lake::two_writers::check_one_writer;
 use firesteel_lake::{
     DataFile, Definition, FileEncoding, FileFormat, FileScanTask, LakeError, LakeTable, Location,
     Maintenance, Overwrite, Transaction, keys,
@@ -564,6 +565,10 @@ pub fn begin_lake(
         }
     })?;
     check_joinable(cx, open.table.as_ref())?;
+    // The way out of that refusal is a property.
+    if !["ALTER", "SET TBLPROPERTIES"].contains(&operation) {
+        cx.wait(check_one_writer(open.table.as_ref()))??;
+    }
     let direction = Direction::Write.name();
     keys::check_settings(open.table.as_ref(), direction, cx.functions.conf.all())?;
     for setting in keys::settings_of(open.table.as_ref(), cx.functions.conf.all()) {
