@@ -1,8 +1,6 @@
 """What release 0.3 ran with right rows, and Spark refuses or answers with a loss. The Rust test looks for the warnings."""
 
 import json
-import tarfile
-from pathlib import Path
 
 import pytest
 from pyspark.errors import PySparkException
@@ -148,12 +146,6 @@ def test_cascade_drops_no_table_of_an_iceberg_catalog(spark, tmp_path):
     spark.sql("DROP TABLE lake.db.nested.orders")
     spark.sql("DROP NAMESPACE lake.db.nested CASCADE")
     assert rows(spark, "SHOW NAMESPACES IN lake.db") == []
-
-
-def test_logs_of_an_old_hudi_table(spark, tmp_path):
-    with tarfile.open(Path(__file__).parent.parent / "lake/keyed/hudi.tar.xz") as archive:
-        archive.extractall(tmp_path, [one for one in archive if "mor6_commit_time" in one.name])
-    assert spark.read.load(str(tmp_path / "mor6_commit_time"), "hudi").collect()
 
 
 def test_paimon_is_written_without_its_tags_and_partition_expiry(spark, tmp_path):

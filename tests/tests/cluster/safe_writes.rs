@@ -92,7 +92,6 @@ fn what_an_earlier_release_ran_runs_with_a_warning() {
         "although it has the property EXTERNAL",
         "javax.jdo.option.ConnectionURL is ignored",
         "to_avro has no schema",
-        "mor6_commit_time, the later of two logged changes",
         "is on the local disk, and not on fs.defaultFS",
         "the view batch belongs to a function of foreachBatch",
     ];

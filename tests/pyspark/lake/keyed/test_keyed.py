@@ -1,6 +1,7 @@
 """Paimon's tables with a primary key and Hudi's tables read as in Spark, which has written them: see `record.py`."""
 
 import json
+import re
 import shutil
 import tarfile
 
@@ -27,6 +28,11 @@ def tables(tmp_path_factory):
     for lake in LAKES:
         with tarfile.open(HERE / f"{lake}.tar.xz") as archive:
             archive.extractall(directory / lake)
+
+    # Without its ordering field, Hudi 0.x reads this table as Hudi 1 has.
+    shutil.copytree(directory / "hudi/mor6_commit_time", directory / "late_changes")
+    config = directory / "hudi/mor6_commit_time/.hoodie/hoodie.properties"
+    config.write_text(re.sub(r".*(precombine.field|ordering.fields)=.*\n", "", config.read_text()))
     return directory
 
 
@@ -51,6 +57,11 @@ def test_missing_file_of_hudi_fails_the_read(tables, tmp_path, pattern):
 
     with pytest.raises(PySparkException, match=f"{lost.name} is missing"):
         answer(spark, "hudi", table, {})
+
+
+def test_changes_on_which_hudis_releases_disagree_are_refused(tables):
+    with pytest.raises(PySparkException, match="Hudi 0.x ignores"):
+        answer(spark, "hudi", tables / "late_changes", {})
 
 
 def test_empty_commit_of_hudi_keeps_its_files(tables, tmp_path):

@@ -23,6 +23,8 @@ pub struct Merge<'a> {
     pub has_partial_updates: bool,
     /// Fails the query: a boolean.
     pub duplicate_error: Expr,
+    /// The column by which only Hudi 0.x orders log records, and the error for a key where that matters.
+    pub former_ordering: Option<(&'a str, Expr)>,
 }
 
 fn is_base() -> Expr {
@@ -44,6 +46,9 @@ impl Merge<'_> {
             is_delete = is_delete.or(ident(DELETE_MARKER).is_true().and(!is_base()));
         }
         let mut versions = self.checked_for_duplicates(versions.with_column(IS_DELETE, is_delete)?)?;
+        if let Some((name, error)) = &self.former_ordering {
+            versions = checked_for_late_changes(versions, name, error)?;
+        }
         if self.has_deletes && !self.ordering_columns.is_empty() {
             versions = after_commit_time_deletes(versions)?;
         }
@@ -95,6 +100,17 @@ impl Merge<'_> {
         });
         versions.aggregate(aggregates.collect::<Result<_>>()?)
     }
+}
+
+/// The table does not say which release of Hudi its owner reads it with.
+fn checked_for_late_changes(versions: Versions, ordering: &str, error: &Expr) -> Result<Versions> {
+    const GREATEST: &str = "greatest logged ordering value";
+
+    let is_last = ident(POSITION).eq(ident(LAST_POSITION));
+    let is_late = is_last.and(ident(ordering).lt(ident(GREATEST)));
+    versions
+        .with_max(GREATEST, when(!is_base(), ident(ordering)).end()?, Vec::new())?
+        .filter(when(is_late, error.clone()).otherwise(lit(true))?)
 }
 
 /// A delete without an ordering value ends all log records before it. If a record follows, the base row competes again.

@@ -11,7 +11,7 @@ use crate::lake::{lake_io, location};
 use crate::versions::{Versions, union};
 use datafusion::common::ScalarValue;
 use datafusion::datasource::provider_as_source;
-use datafusion::logical_expr::{LogicalPlanBuilder, cast, ident, lit};
+use datafusion::logical_expr::{Expr, LogicalPlanBuilder, cast, ident, lit};
 use datafusion::object_store::ObjectMeta;
 use firesteel_hudi::log::BlockKind;
 use firesteel_hudi::{FileSlice, META_COLUMNS, RECORD_KEY, Snapshot};
@@ -211,18 +211,13 @@ impl<'a> HudiTable<'a> {
         )
     }
 
-    /// A key has two log records only in a slice with several blocks.
-    fn report_former_ordering(&self, slices: &[Listed]) {
-        let Some(name) = self.snapshot.config.former_ordering_column() else { return };
-        let has_several_blocks =
-            |(slice, _): &Listed| slice.logs.iter().flat_map(|log| &log.blocks).count() > 1;
-        if self.stored.iter().any(|column| column.name == name) && slices.iter().any(has_several_blocks) {
-            (self.files.notify)(format!(
-                "in the Hudi table {}, the later of two logged changes of a row wins, as in Hudi 1; Hudi 0.x takes the one with \
-                 the greater `{name}`. After a compaction by Hudi, both read the same rows",
-                self.snapshot.root.address()
-            ));
-        }
+    /// A boolean that fails the query.
+    fn merge_error(&self, what: &str) -> Result<Expr, Condition> {
+        let refusal = self.snapshot.unmergeable(what);
+        let message = Typed { expr: lit(refusal.message), data_type: DataType::String, nullable: false };
+        let error = scalar("raise_error", vec![message], self.files.session)?;
+        Ok(firesteel_spark_functions::cast(error, &DataType::Boolean, CastMode::Ansi, self.files.session)?
+            .expr)
     }
 
     fn merged(
@@ -238,8 +233,10 @@ impl<'a> HudiTable<'a> {
             return Err(self.snapshot.unmergeable(&format!("the nested ordering field {nested}")));
         }
         // Writers name `ts` by default, also for a table without it.
+        let is_column = |name: &&str| columns.iter().any(|column| column.name == *name);
         ordering_columns.retain(|name| self.stored.iter().any(|column| column.name == *name));
-        self.report_former_ordering(slices);
+        let former_ordering = self.snapshot.config.former_ordering_column().filter(is_column);
+        let of_deletes = Vec::from_iter(ordering_columns.iter().copied().chain(former_ordering));
 
         // In base files these three are NULL.
         let of_logs =
@@ -247,7 +244,7 @@ impl<'a> HudiTable<'a> {
         let all = [columns, &of_logs.map(|(name, data_type)| Field::new(name, data_type, true))].concat();
         let parts = vec![
             self.base_files(slices, &all, constants)?,
-            self.log_files(slices, &all, constants, &ordering_columns)?,
+            self.log_files(slices, &all, constants, &of_deletes)?,
         ];
         let versions = Versions {
             rows: union(
@@ -259,22 +256,20 @@ impl<'a> HudiTable<'a> {
             keys: constants.iter().map(|column| column.name.clone()).chain([RECORD_KEY.to_owned()]).collect(),
         };
 
-        let refusal = self.snapshot.unmergeable("a change of a key that its base file has twice");
-        let message = Typed { expr: lit(refusal.message), data_type: DataType::String, nullable: false };
-        let error = scalar("raise_error", vec![message], self.files.session)?;
+        let disagreement = |name: &str| {
+            self.merge_error(&format!(
+                "a logged change with a smaller `{name}` than an earlier one, which Hudi 1 applies and Hudi \
+                 0.x ignores"
+            ))
+        };
         let blocks = || slices.iter().flat_map(|(slice, _)| &slice.logs).flat_map(|log| &log.blocks);
         let merge = Merge {
             columns,
             ordering_columns: &ordering_columns,
             has_deletes: blocks().any(|block| block.kind == BlockKind::Delete),
             has_partial_updates: blocks().any(|block| block.is_partial),
-            duplicate_error: firesteel_spark_functions::cast(
-                error,
-                &DataType::Boolean,
-                CastMode::Ansi,
-                self.files.session,
-            )?
-            .expr,
+            duplicate_error: self.merge_error("a change of a key that its base file has twice")?,
+            former_ordering: former_ordering.zip(former_ordering.map(disagreement).transpose()?),
         };
         merge.plan(versions).map_err(failed)
     }
