@@ -148,10 +148,15 @@ def test_cascade_drops_no_table_of_an_iceberg_catalog(spark, tmp_path):
     assert rows(spark, "SHOW NAMESPACES IN lake.db") == []
 
 
-def test_paimon_is_written_without_its_tags_and_partition_expiry(spark, tmp_path):
-    properties = "TBLPROPERTIES ('tag.automatic-creation' = 'process-time', 'partition.expiration-time' = '7 d')"
-    lake_table(spark, "paimon", tmp_path, properties)
-    assert rows(spark, "FROM lake.default.t") == [(10, 1), (20, 2)]
+@pytest.mark.parametrize("key", ["'tag.automatic-creation' = 'process-time'", "'partition.expiration-time' = '7 d'"])
+def test_paimons_tags_and_partition_expiry_need_another_job(spark, tmp_path, key):
+    with pytest.raises(PySparkException, match="write-only=true"):
+        lake_table(spark, "paimon", tmp_path, f"TBLPROPERTIES ({key})")
+    assert not list(tmp_path.rglob("*.parquet"))
+
+    spark.sql("ALTER TABLE lake.default.t SET TBLPROPERTIES ('write-only' = 'true')")
+    days(spark, 1).writeTo("lake.default.t").append()
+    assert rows(spark, "FROM lake.default.t") == [(10, 1)]
 
 
 @pytest.mark.parametrize(("old", "new"), [("delta", ""), ("delta", "USING orc"), ("parquet", "USING delta")])

@@ -104,7 +104,8 @@ def test_paimon_source(home):
     with refused("stream-scan-mode"):
         batches(stream(**{"stream-scan-mode": "file-monitor"}), f"{home}/monitor")
     spark.sql(f"ALTER TABLE paimon.`{home}/t` SET TBLPROPERTIES ('consumer-id' = 'x')")
-    assert batches(stream(), f"{home}/new_consumer")
+    with refused("consumer-id"):
+        batches(stream(), f"{home}/new_consumer")
     os.mkdir(f"{home}/t/consumer")
     Path(f"{home}/t/consumer/consumer-x").write_text('{"nextSnapshot": 2}')
     with refused("consumer-id"):

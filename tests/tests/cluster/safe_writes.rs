@@ -85,7 +85,6 @@ fn what_an_earlier_release_ran_runs_with_a_warning() {
         "the overwrite of daily_false has removed 2 partitions that got no rows (day=1, day=2). For 7 days",
         "has removed 1 partition that got no rows (day=1). For 7 days, VERSION AS OF 'before-overwrite-",
         "forgotten has removed 2 partitions that got no rows (day=0, day=1), for good",
-        "the property partition.expiration-time of",
         "from_delta_ is now a table of parquet and has lost its history. For 7 days",
         "leave the format out. The rows get the table's own layout",
         "there is no table absent to replace",

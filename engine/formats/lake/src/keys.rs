@@ -95,23 +95,16 @@ fn check_coordination(table: &dyn LakeTable, settings: &Properties) -> Result<()
     Err(Condition { message, ..Condition::unsupported(key) })
 }
 
-/// Before rows are written or removed. Returns the warnings.
-pub fn check_properties(table: &dyn LakeTable, definition: &Definition) -> Result<Vec<String>> {
-    let mut warnings = Vec::new();
+/// Before rows are written or removed.
+pub fn check_properties(table: &dyn LakeTable, definition: &Definition) -> Result<()> {
     for (key, value) in &definition.properties {
         let subject = format!("writing {} with the table property {key}", table.name());
         check(table, "table", key, value, &subject)?;
         if !definition.is_on("write-only") {
-            let subject = format!("the property {key} of {}", table.name());
-            warnings.extend(warning(table, "maintenance", key, value, &subject));
+            check(table, "maintenance", key, value, &subject)?;
         }
     }
-    Ok(warnings)
-}
-
-/// For a key that is ignored.
-pub fn warning(table: &dyn LakeTable, scope: &str, name: &str, value: &str, subject: &str) -> Option<String> {
-    KEYS.find(&format!("{}.{scope}", table.format().name()), name)?.warning(subject, value)
+    Ok(())
 }
 
 pub fn check(table: &dyn LakeTable, scope: &str, name: &str, value: &str, subject: &str) -> Result<()> {

@@ -177,8 +177,6 @@ fn check_options(
         {
             let subject = format!("the option {name} of {format}");
             keys::check(open.table.as_ref(), direction.name(), name, value, &subject)?;
-            let warning = keys::warning(open.table.as_ref(), direction.name(), name, value, &subject);
-            warning.into_iter().for_each(|warning| cx.engine.notify(warning));
         }
     }
     cx.check_files(direction, Some(format), options)

@@ -68,7 +68,7 @@ pub fn define(
     let format = table.table.format().name();
     if table.format.takes_settings_as_options() {
         add_defaults(cx, &table, &mut options)?;
-        check_consumer(cx, &table, &mut options)?;
+        check_consumer(&mut options)?;
     }
     let mut stream = parse(table, &mut options)?;
     stream.options = options.0;
@@ -81,30 +81,13 @@ pub fn define(
     Ok(SourceDefinition::like_scan(scan, stream))
 }
 
-/// Paimon begins a stream where its consumer has stopped. Without such a record the rows are the same here.
-fn check_consumer(
-    cx: &StatementContext<'_>,
-    open: &OpenTable,
-    options: &mut StreamOptions,
-) -> Result<(), Condition> {
-    let Some(id) = options.text("consumer-id") else { return Ok(()) };
-    let table = &open.table;
-    if cx.wait(table.io().exists(&format!(
-        "{}/consumer/consumer-{}",
-        table.location(),
-        id.replace('/', "")
-    )))?? {
-        return Err(Condition::unsupported(
-            "a Paimon stream that goes on from the position of its consumer-id",
-        )
-        .instead("scan.snapshot-id, with the nextSnapshot of that consumer"));
+/// Paimon begins a stream where its consumer has stopped, and lets no later snapshot expire.
+fn check_consumer(options: &mut StreamOptions) -> Result<(), Condition> {
+    match options.text("consumer-id") {
+        None => Ok(()),
+        Some(_) => Err(Condition::unsupported("a Paimon stream with a consumer-id, which keeps snapshots")
+            .instead("a long snapshot.time-retained, and scan.snapshot-id with the consumer's nextSnapshot")),
     }
-
-    cx.engine.notify(format!(
-        "consumer-id is ignored: only its checkpoint knows how far the stream has read {}, and it holds no snapshot back from expiry",
-        table.name()
-    ));
-    Ok(())
 }
 
 /// Of a Paimon stream: the session's settings, and then the table's properties.

@@ -311,9 +311,7 @@ impl LakeWrite {
         options: &Options,
     ) -> Result<Vec<FileStats>, Condition> {
         // The commit checks this, too, but only after all files are written.
-        for warning in keys::check_properties(self.open.table.as_ref(), self.transaction.definition())? {
-            cx.engine.notify(warning);
-        }
+        keys::check_properties(self.open.table.as_ref(), self.transaction.definition())?;
 
         let in_order = firesteel_spark_plans::is_small(&plan, &cx.functions.conf);
         let (plan, written) = cx.with_files(async |files| {
@@ -569,12 +567,7 @@ pub fn begin_lake(
     if !["ALTER", "SET TBLPROPERTIES"].contains(&operation) {
         cx.wait(check_one_writer(open.table.as_ref()))??;
     }
-    let direction = Direction::Write.name();
-    keys::check_settings(open.table.as_ref(), direction, cx.functions.conf.all())?;
-    for setting in keys::settings_of(open.table.as_ref(), cx.functions.conf.all()) {
-        let warning = keys::warning(open.table.as_ref(), direction, setting.name, setting.value, setting.key);
-        warning.into_iter().for_each(|warning| cx.engine.notify(warning));
-    }
+    keys::check_settings(open.table.as_ref(), Direction::Write.name(), cx.functions.conf.all())?;
 
     let mut transaction = Transaction::begin(Arc::clone(&open.table), operation);
     transaction.info.user = cx.owner();
