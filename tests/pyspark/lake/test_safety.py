@@ -388,3 +388,23 @@ def test_a_new_column_loses_no_collation(t):
     with refused("collation"):
         t.sql(f"CREATE OR REPLACE TABLE $t USING {t.kind} AS {query}")
     assert t.sql() == [(1,)]
+
+
+def test_a_value_that_would_widen_a_delta_column_is_not_rounded(tmp_path):
+    spark, table = first_session.newSession(), f"delta.`{tmp_path}`"
+    spark.sql(f"CREATE TABLE {table} (n DECIMAL(5, 1)) USING delta TBLPROPERTIES (delta.enableTypeWidening = true)")
+    finer = "SELECT CAST(1.25 AS DECIMAL(6, 2)) AS n"
+
+    with pytest.raises(PySparkException, match="cannot change from"):
+        spark.sql(f"MERGE WITH SCHEMA EVOLUTION INTO {table} USING ({finer}) ON false WHEN NOT MATCHED THEN INSERT *")
+    with pytest.raises(PySparkException, match="cannot change from"):
+        spark.sql(finer).writeTo(table).option("mergeSchema", "true").append()
+
+
+def test_an_iceberg_table_can_forbid_evolution(tmp_path):
+    spark = first_session.newSession()
+    forbids = "TBLPROPERTIES ('write.spark.auto-schema-evolution.enabled' = 'false')"
+    spark.sql(f"CREATE TABLE fixed (id INT) USING iceberg LOCATION '{tmp_path}' {forbids}")
+    source = "(SELECT 1 AS id, 2 AS other)"
+    spark.sql(f"MERGE WITH SCHEMA EVOLUTION INTO fixed USING {source} ON false WHEN NOT MATCHED THEN INSERT *")
+    assert spark.table("fixed").collect() == [(1,)]

@@ -5,6 +5,7 @@ use super::create::define;
 use crate::lake::find_by_path;
 use crate::row_level::trees::call;
 use crate::write_options::flag;
+use firesteel_delta::properties::TYPE_WIDENING;
 use firesteel_delta::schema::DeltaSchema;
 use firesteel_delta::{Delta, DeltaTable, FORMAT, Metadata, clustering};
 use firesteel_lake::evolution::{OtherTypes, merged, of_query};
@@ -190,9 +191,16 @@ fn fit_metadata(
         let evolves =
             flag(write.options, "mergeschema")?.unwrap_or(Delta.evolves_by_default(&cx.functions.conf));
         // An evolution may widen a small integer, unless the write casts every value.
+        let other_types = match write.other_types {
+            // Spark would widen the column, so a cast must not round.
+            OtherTypes::Cast if evolves && transaction.definition().is_on(TYPE_WIDENING) => {
+                OtherTypes::Unrounded
+            }
+            other => other,
+        };
         let merged = match merged(&old.stored, given, OtherTypes::Refused) {
-            Ok(all) if evolves && write.other_types != OtherTypes::Cast => Ok(all),
-            _ => merged(&old.stored, given, write.other_types),
+            Ok(all) if evolves && other_types != OtherTypes::Cast => Ok(all),
+            _ => merged(&old.stored, given, other_types),
         };
         let merged = merged.map_err(|message| Delta.condition(LakeError::IncompatibleTypes, message))?;
         if merged == old.stored {

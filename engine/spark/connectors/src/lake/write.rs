@@ -363,9 +363,17 @@ impl RowLevelWrite for LakeWrite {
     }
 
     fn evolve(&mut self, columns: &[Field], copied: &[Field]) -> Result<(), Condition> {
+        let switch = self.transaction.definition().property("write.spark.auto-schema-evolution.enabled");
+        if switch.is_some_and(|value| value.eq_ignore_ascii_case("false")) {
+            return Ok(());
+        }
+
         self.merge_schema(columns, OtherTypes::Cast)?;
         if self.merge_rules().widens_columns {
             self.merge_schema(copied, OtherTypes::Widened)?;
+        } else if self.transaction.definition().is_on(firesteel_delta::properties::TYPE_WIDENING) {
+            // Spark would widen the column, so a cast must not round.
+            self.merge_schema(copied, OtherTypes::Unrounded)?;
         }
         Ok(())
     }
