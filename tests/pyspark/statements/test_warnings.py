@@ -187,11 +187,13 @@ def test_replace_creates_a_table(spark):
     assert rows(spark, "FROM absent") == [(10, 1)]
 
 
-def test_a_managed_table_that_claims_to_be_external_outlasts_its_drop(spark):
-    spark.sql("CREATE TABLE claimed STORED AS PARQUET TBLPROPERTIES ('EXTERNAL' = 'TRUE') AS SELECT 1 AS id")
-    spark.sql("DROP TABLE claimed")
-    spark.sql("UNDROP TABLE claimed")
-    assert rows(spark, "FROM claimed") == [(1,)]
+def test_a_managed_table_cannot_claim_to_be_external(spark):
+    with pytest.raises(PySparkException, match="property EXTERNAL"):
+        spark.sql("CREATE TABLE claimed STORED AS PARQUET TBLPROPERTIES ('EXTERNAL' = 'TRUE') AS SELECT 1 AS id")
+
+    spark.sql("CREATE TABLE claimed STORED AS PARQUET AS SELECT 1 AS id")
+    with pytest.raises(PySparkException, match="property EXTERNAL"):
+        spark.sql("ALTER TABLE claimed SET TBLPROPERTIES ('EXTERNAL' = 'true')")
 
 
 @pytest.mark.parametrize(

@@ -88,7 +88,6 @@ fn what_an_earlier_release_ran_runs_with_a_warning() {
         "from_delta_ is now a table of parquet and has lost its history. For 7 days",
         "leave the format out. The rows get the table's own layout",
         "there is no table absent to replace",
-        "although it has the property EXTERNAL",
         "javax.jdo.option.ConnectionURL is ignored",
         "to_avro has no schema",
         "is on the local disk, and not on fs.defaultFS",

@@ -6,7 +6,6 @@ use crate::catalog::{
 };
 use crate::connector::Connector;
 use crate::context::{StatementContext, invalid_location};
-use firesteel_common::warehouse::UNDROP_DAYS;
 use firesteel_sources::catalog::{HIVE_SERDE, TableFiles, TableKind, TableMetadata};
 use firesteel_sources::files::scheme::check_scheme;
 use firesteel_sources::warehouse::normalized;
@@ -135,18 +134,11 @@ impl StatementContext<'_> {
 
     /// In Hive the property `EXTERNAL` keeps the files of a dropped table.
     pub(crate) fn check_marked_external(&self, name: &TableName) -> Result<(), Condition> {
-        if name.catalog.metastore().is_some() {
-            return Err(Condition::unsupported("the property EXTERNAL of a managed table")
-                .instead("CREATE TABLE … LOCATION"));
+        if name.catalog.metastore().is_none() && name.catalog.warehouse().is_none() {
+            return Ok(());
         }
-        if name.catalog.warehouse().is_some() {
-            self.engine.notify(format!(
-                "{} has no LOCATION, so it is managed although it has the property EXTERNAL: after DROP TABLE, \
-                 its files stay only {UNDROP_DAYS} days, for UNDROP TABLE",
-                name.name
-            ));
-        }
-        Ok(())
+        Err(Condition::unsupported("the property EXTERNAL of a managed table")
+            .instead("CREATE TABLE … LOCATION"))
     }
 
     /// `CREATE TEMPORARY VIEW … USING`.
