@@ -143,7 +143,7 @@ fn the_named_warehouse_comes_before_a_local_one_and_that_before_the_clusters() {
 }
 
 #[tokio::test]
-async fn a_local_warehouse_hides_only_the_clusters_tables_of_the_same_names() {
+async fn a_table_of_the_cluster_that_a_local_warehouse_hides_is_refused() {
     let [site, _] = sites();
     let (cluster, local) = (site.open("cluster"), site.open("home/spark-warehouse"));
     for catalog in [&cluster, &local] {
@@ -156,9 +156,15 @@ async fn a_local_warehouse_hides_only_the_clusters_tables_of_the_same_names() {
     let both = site.open_with(&WarehouseSettings { explicit: None, cluster, working_directory });
     assert_eq!(both.list_tables("default").await.unwrap(), ["both", "shared"]);
     assert_eq!(load(&both, "default", "shared").await, shared);
-    assert_eq!(load(&both, "default", "both").await, load(&local, "default", "both").await);
-    assert!(
-        both.list_tables("shop").await.unwrap().is_empty(),
+    for (database, name) in [("default", "both"), ("shop", "theirs")] {
+        let error = both.load_table(database, name).await.unwrap_err().to_string();
+        assert!(error.contains(&site.path("cluster")) && error.contains("home/spark-warehouse"), "{error}");
+    }
+    let own = site.create(&local, "shop", "own").await;
+    assert_eq!(load(&both, "shop", "own").await, own);
+    assert_eq!(
+        both.list_tables("shop").await.unwrap(),
+        ["own"],
         "DROP DATABASE CASCADE must not reach the other"
     );
     assert_eq!(both.new_location("default", "new").await.unwrap(), site.path("home/spark-warehouse/new"));

@@ -201,6 +201,11 @@ pub enum CatalogError {
          takes another LOCATION"
     )]
     PartitionElsewhere(String),
+    #[error(
+        "{name} is in the cluster's warehouse {cluster}, and {local} hides it\n\
+         hint: move that directory away, or choose one of the two with --conf spark.sql.warehouse.dir=PATH"
+    )]
+    Hidden { name: String, local: String, cluster: String },
     #[error("{file} is no valid description: {why}; restore or remove the file")]
     Corrupt { file: String, why: String },
     #[error(
@@ -255,6 +260,7 @@ impl CatalogError {
             Self::TableExists(_) | Self::NameTaken(_) => "42P07",
             Self::DatabaseNotEmpty(_) => "2BP01",
             Self::Conflict(_) => "40001",
+            Self::Hidden { .. } => "42725",
             Self::InvalidName(_) => "42602",
             Self::LocationNotEmpty(_) => "42710",
             Self::Secret(_) => "42939",
@@ -374,7 +380,9 @@ impl dyn Catalog {
                 futures::future::join_all(names.iter().map(|name| self.load_table(database, name))).await
             {
                 match loaded {
-                    Err(error @ CatalogError::Corrupt { .. }) => self.notify(error.to_string()),
+                    Err(error @ (CatalogError::Corrupt { .. } | CatalogError::Hidden { .. })) => {
+                        self.notify(error.to_string())
+                    }
                     loaded => tables.extend(loaded?),
                 }
             }

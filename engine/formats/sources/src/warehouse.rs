@@ -145,12 +145,40 @@ impl Warehouse {
         if !is_name(&name) {
             return Ok(None);
         }
+
+        let mut found = None;
         for root in self.roots_of(&database).await? {
             if let Some((table, version)) = root.table(&database, &name).await? {
-                return Ok(Some((root, table, version)));
+                found = Some((root, table, version));
+                break;
             }
         }
-        Ok(None)
+        let file = |root: &Root| root.table_file(&database, &name);
+        self.check_not_hidden(found.as_ref().map(|(root, ..)| *root), file, &database, &name).await?;
+        Ok(found)
+    }
+
+    /// What a trial in local mode has left in the working directory must not stand in for the cluster's own.
+    async fn check_not_hidden(
+        &self,
+        found_in: Option<&Root>,
+        file: impl Fn(&Root) -> String,
+        database: &str,
+        name: &str,
+    ) -> Result<()> {
+        let Some(cluster) = &self.second else { return Ok(()) };
+        let is_hidden = match found_in {
+            Some(root) => !std::ptr::eq(root, cluster),
+            None => is_name(database) && database != DEFAULT_DATABASE,
+        };
+        if !is_hidden || cluster.storage.read(&file(cluster)).await?.is_none() {
+            return Ok(());
+        }
+        Err(CatalogError::Hidden {
+            name: format!("{database}.{name}"),
+            local: self.first.location.clone(),
+            cluster: firesteel_common::redacted(&cluster.location).into_owned(),
+        })
     }
 
     /// The description of a table that has not changed since it was loaded.

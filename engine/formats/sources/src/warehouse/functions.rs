@@ -34,12 +34,20 @@ impl Warehouse {
     }
 
     async fn find_function(&self, database: &str, name: &str) -> Result<Option<(&Root, Version)>> {
-        for root in self.roots_of(database).await?.into_iter().filter(|_| is_name(name)) {
-            if let Some(version) = root.storage.read(&file(root, database, name)).await? {
-                return Ok(Some((root, version)));
+        if !is_name(name) {
+            return Ok(None);
+        }
+
+        let file = |root: &Root| file(root, database, name);
+        let mut found = None;
+        for root in self.roots_of(database).await? {
+            if let Some(version) = root.storage.read(&file(root)).await? {
+                found = Some((root, version));
+                break;
             }
         }
-        Ok(None)
+        self.check_not_hidden(found.as_ref().map(|(root, _)| *root), file, database, name).await?;
+        Ok(found)
     }
 
     pub(super) async fn function(&self, database: &str, name: &str) -> Result<Option<FunctionMetadata>> {

@@ -21,6 +21,7 @@ pub fn of_catalog(error: CatalogError) -> Condition {
         CatalogError::InvalidName(name) => named("INVALID_SCHEMA_OR_RELATION_NAME").with("name", name),
         CatalogError::LocationNotEmpty(path) => named("LOCATION_ALREADY_EXISTS").with("location", path),
         CatalogError::PartitionElsewhere(_) => named("UNSUPPORTED_FEATURE"),
+        CatalogError::Hidden { .. } => named("AMBIGUOUS_WAREHOUSE"),
         CatalogError::Conflict(_) => named("CONCURRENT_CATALOG_CHANGE"),
         CatalogError::Denied(_) | CatalogError::NotWritable(_) => named("INSUFFICIENT_PERMISSIONS"),
         CatalogError::Synced { .. } => named("TABLE_IN_USE_BY_SYNC"),
