@@ -147,7 +147,7 @@ impl Default for SyncDefinition {
             every_ms: 5 * 60_000,
             queue: String::new(),
             cores: 1,
-            stops_on_loss: false,
+            stops_on_loss: true,
         }
     }
 }

@@ -116,6 +116,7 @@ impl fmt::Display for SyncDefinition {
             }
         }
         write!(f, "\nLEVELS {} EVERY '{}' CORES {}", self.levels, self.every(), self.cores)?;
-        f.write_str(if self.stops_on_loss { " ON LOSS STOP" } else { "" })
+        // A driver of an earlier release has another default.
+        f.write_str(if self.stops_on_loss { " ON LOSS STOP" } else { " ON LOSS CONTINUE" })
     }
 }

@@ -23,6 +23,7 @@ fn a_syncs_text_reads_back_as_the_same_sync() {
     for definition in [
         full,
         sync("t").unwrap(),
+        sync("t on loss continue").unwrap(),
         sync("db.* except (a.b)").unwrap(),
         sync("t (a int path 'a' or 'A')").unwrap(),
         sync("existing.t").unwrap(),

@@ -130,9 +130,9 @@ pub struct NewSync {
     queue: Option<String>,
     #[arg(long, value_name = "N", default_value = "1")]
     cores: u32,
-    /// Fail if messages have expired unread
-    #[arg(long)]
-    stop_on_loss: bool,
+    /// What it does when messages or changes are lost
+    #[arg(long, value_name = "WHAT", value_parser = ["stop", "continue"], default_value = "stop")]
+    on_loss: String,
     /// A setting of its application, such as the keys of an object store
     #[arg(short, long, value_name = "KEY=VALUE")]
     pub conf: Vec<String>,
@@ -263,7 +263,7 @@ impl NewSync {
             every_ms: sync::parse_interval_ms(&self.every)?,
             queue: self.queue.unwrap_or_default(),
             cores: self.cores,
-            stops_on_loss: self.stop_on_loss,
+            stops_on_loss: self.on_loss == "stop",
         };
         definition.validate().map(|()| definition)
     }

@@ -94,7 +94,7 @@ def typed(name):
                  '2026-12-01 10:00+02', '{{1,2}}', '{{"é": "\\n"}}', 'secret'"""
     run(f"INSERT INTO {name} VALUES (1, {values})")
     assert "DECIMAL(9,2)" in submit("source", "sample", name)
-    start(name, "USING delta EXCEPT (card)")
+    start(name, "USING delta EXCEPT (card) ON LOSS CONTINUE")
     until(name, messages=1)
     run(f"INSERT INTO {name} VALUES (2, {values}); INSERT INTO {name} (id, price) VALUES (3, 'NaN')")
     until(name, messages=3)
@@ -226,7 +226,7 @@ def altered(name):
     with database.connect() as migration:
         # The slot waits for this transaction, after the table was described.
         database.execute(migration, "BEGIN; SELECT txid_current()")
-        start(name, "USING delta EXCEPT (card)")
+        start(name, "USING delta EXCEPT (card) ON LOSS CONTINUE")
         eventually(lambda: run("SELECT count(*) FROM pg_replication_slots"), [(1,)])
         database.execute(migration, f"ALTER TABLE {name} ALTER code TYPE text USING 'C-' || id")
         database.execute(migration, f"ALTER TABLE {name} ADD filled int; UPDATE {name} SET filled = id; COMMIT")

@@ -66,22 +66,27 @@ def test_expired(name):
     start(name, f"LOCATION '{home}/full'")
     assert "is not empty" in until(name, "failed")["problem"]
     sql(f"DROP SYNC {name}")
-    start(
-        name, f"LOCATION '{home}/own' START AT '2023-11-14 22:13:21' PARTITIONED BY (hour(__timestamp__)) ON LOSS STOP"
-    )
+    start(name, f"LOCATION '{home}/own' START AT '2023-11-14 22:13:21' PARTITIONED BY (hour(__timestamp__))")
     assert "writes" in sql(f"CREATE SYNC inside FROM {name} INTO other LOCATION '{home}/own/a'", fails=True)
     until(name, messages=2)
     same(rows("SELECT n FROM db.expired ORDER BY n"), [(1,), (2,)])
     submit("sync", "stop", name)
     send(name, {"n": 3}, {"n": 4})
     expire(name, 4)
+    assert "offsets 3 to 3" in submit("sync", "verify", name, fails=True)
     submit("sync", "start", name)
     assert "offsets 3 to 3" in until(name, "failed")["problem"]
+
+    sql(f"ALTER SYNC {name} ON LOSS CONTINUE; START SYNC {name}")
+    until(name, messages=1)
+    assert "offsets 3 to 3" in submit("sync", "verify", name, fails=True)
+    next(Path(home, "own").glob("_sync/*/sources/0/gaps")).unlink()
+    submit("sync", "verify", name)
 
 
 def test_recreated(name):
     send(name, *({"n": n} for n in range(5)))
-    start(name)
+    start(name, "ON LOSS CONTINUE")
     sql(f"CREATE SYNC strict FROM {name} INTO db.strict ON LOSS STOP EVERY '100 ms'; START SYNC strict")
     until("strict", messages=5)
     until(name, messages=5)

@@ -36,7 +36,8 @@ pub fn is_retryable(error: &Condition) -> bool {
 
 pub(crate) fn data_loss(what: &str) -> Condition {
     let message = format!(
-        "{what}: they have expired, or the topic was deleted. To go on without them, set the option failOnDataLoss to false"
+        "{what}: they have expired, or the topic was deleted. To go on without them, set the option \
+         failOnDataLoss to false, or for a sync ON LOSS CONTINUE"
     );
     failure("KAFKA_DATA_LOSS", "22000", message)
 }

@@ -14,7 +14,7 @@ use super::{Target, prepare_topic, replication, table};
 use firesteel_common::sync::{ColumnType, MessageFormat, SyncDefinition, SyncTask, UNAVAILABLE};
 use firesteel_jdbc::error::condition;
 use firesteel_kafka::offsets::Offsets;
-use firesteel_spark_connectors::kafka::first_offsets;
+use firesteel_spark_connectors::kafka::{GAPS, expired_unread, first_offsets};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::connector::part_of;
@@ -120,11 +120,24 @@ fn of_topic(
         Target { sync: SyncDefinition::clone(sync), mapping: Vec::new(), is_of_database: false },
     )?;
     let end = part_of(&committed(&columns)?, Offsets::from_json)?.unwrap_or_default();
-    let first = first_offsets(&columns.directory.below("sources").below(0))?;
+    let source = columns.directory.below("sources").below(0);
+    let first = first_offsets(&source)?;
     define_view(cx, PINNED, pin(cx, &columns.table.name)?)?;
 
     let registry = prepare_topic(sync, &mut options);
     options.insert("failondataloss".to_owned(), "false".to_owned());
+    let mut differences = Vec::new();
+    if let Some(gaps) = source.text(GAPS)? {
+        differences.push(format!(
+            "{} lacks messages: {} (deleting {} accepts that)",
+            sync.table,
+            Vec::from_iter(gaps.lines()).join(", "),
+            source.below(GAPS).address()
+        ));
+    }
+    let expired = expired_unread(cx, options.clone(), end.clone())?;
+    differences.extend(expired.iter().map(|what| format!("{} will lack messages: {what}", sync.table)));
+
     let read = Node::Read {
         format: Some(firesteel_kafka::FORMAT.to_owned()),
         schema: None,
@@ -148,7 +161,8 @@ fn of_topic(
         MessageFormat::Json => compare_messages(cx, &columns, &messages.split(cx)?, &expected)?,
         MessageFormat::Debezium => compare_changes(cx, &columns, &messages, &expected)?,
     };
-    Ok(Vec::from_iter(difference))
+    differences.extend(difference);
+    Ok(differences)
 }
 
 /// Each good message has to have its rows, once.

@@ -138,7 +138,7 @@ impl Form {
             every_ms: sync::parse_interval_ms(get("every"))?,
             queue: get("queue").to_owned(),
             cores: get("cores").parse().unwrap_or(0),
-            stops_on_loss: !get("loss").is_empty(),
+            stops_on_loss: get("continues").is_empty(),
             ..layout
         };
         definition.validate().map(|()| definition)
@@ -263,7 +263,7 @@ impl Form {
                     (fields.select("Queue", "queue", [""].into_iter().chain(state.queue_names())))
                     (fields.input("Cores", "cores", ""))
                 }
-                (tick("Stop if messages have expired unread", "loss"))
+                (tick("Go on if messages have expired unread", "continues"))
                 details open[!fields.get("settings").is_empty()] {
                     summary { "Settings" }
                     label { "One a line, like firesteel.executor.memory=2g" textarea name="settings" rows="2" spellcheck="false" { (fields.get("settings")) } }

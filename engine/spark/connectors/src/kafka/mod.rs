@@ -5,7 +5,7 @@ mod recording;
 mod stream_sink;
 mod stream_source;
 
-pub use stream_source::{CAPS_BY_TIME, CHECKS_TOPIC_ID, first_offsets};
+pub use stream_source::{CAPS_BY_TIME, CHECKS_TOPIC_ID, GAPS, expired_unread, first_offsets};
 
 pub use message_fields::SampledFields;
 

@@ -21,6 +21,8 @@ const FIELD_TYPES: &str = "field-types";
 
 /// The file with the id of the topic that the offsets are of.
 const TOPIC_ID: &str = "topic-id";
+/// The file with what a sync has gone on without, a line for each gap.
+pub const GAPS: &str = "gaps";
 /// The option of a sync. Other queries know a topic by its name, as in Spark, so they can move to a mirror of it.
 pub const CHECKS_TOPIC_ID: &str = "firesteel.checktopicid";
 /// For change data, where a key may have moved to another partition, and a truncation is only in one.
@@ -145,8 +147,20 @@ impl KafkaSource {
             return Ok(true);
         }
 
-        cx.record_event(format!("{what}; the new topic is read from its beginning"));
+        self.note_gap(cx, format!("{what}; the new topic is read from its beginning"))?;
         directory.overwrite(TOPIC_ID, id.into_bytes()).map(|()| false)
+    }
+
+    fn note_gap(&self, cx: &StatementContext<'_>, notice: String) -> Result<(), Condition> {
+        if let Some(directory) = &self.id_directory {
+            let gaps = directory.text(GAPS)?.unwrap_or_default();
+            let gap = notice.split(';').next().unwrap_or_default();
+            if !gaps.lines().any(|known| known == gap) {
+                directory.overwrite(GAPS, format!("{gaps}{gap}\n").into_bytes())?;
+            }
+        }
+        cx.record_event(notice);
+        Ok(())
     }
 
     fn offsets(&self, offset: &Offset) -> Result<Offsets, Condition> {
@@ -226,7 +240,7 @@ impl Source for KafkaSource {
             return Ok((self.topics.rows(cx, Some(Vec::new()))?, Some(0)));
         }
         let planned = self.ask(cx, move |options| options.plan(&start, &end))?;
-        planned.notices.into_iter().for_each(|notice| cx.record_event(notice));
+        planned.notices.into_iter().try_for_each(|notice| self.note_gap(cx, notice))?;
         // Not every offset has a message, so rows have to be counted.
         let count = planned.ranges.is_empty().then_some(0);
         Ok((self.topics.rows(cx, Some(planned.ranges))?, count))
@@ -267,4 +281,17 @@ impl Source for KafkaSource {
         };
         Ok(self.ask(cx, move |options| options.backlog(&committed))?.into_iter().map(lag).collect())
     }
+}
+
+/// The messages behind these offsets that have expired already, in words.
+pub fn expired_unread(
+    cx: &StatementContext<'_>,
+    options: Options,
+    read: Offsets,
+) -> Result<Vec<String>, Condition> {
+    let options = Topics::new(cx, None, options, false)?.options;
+    ask_kafka(cx, move || {
+        let latest = options.latest_offsets(&read)?;
+        Ok(read.ranges(&latest, &options.earliest_offsets(&latest)?).1)
+    })
 }
