@@ -205,14 +205,17 @@ impl SyncDefinition {
         })
     }
 
+    /// Whether a declared column has this field, or `EXCEPT` names it in any case.
+    pub fn decides_on(&self, path: &JsonPath) -> bool {
+        let lower = |path: &JsonPath| Vec::from_iter(path.0.iter().map(|key| key.to_lowercase()));
+        self.columns.iter().flat_map(ColumnMapping::paths).any(|own| path.0.starts_with(&own.0))
+            || self.except.iter().any(|own| lower(path).starts_with(&lower(own)))
+    }
+
     /// The columns that it begins with: its own, those of a sample's fields, and those that its keys name.
     pub fn mapping(&self, sampled: impl IntoIterator<Item = (JsonPath, ColumnType)>) -> Vec<ColumnMapping> {
-        let said = || self.columns.iter().flat_map(ColumnMapping::paths).chain(&self.except);
         let mut columns = self.columns.clone();
-        add_columns(
-            &mut columns,
-            sampled.into_iter().filter(|(path, _)| !said().any(|own| path.0.starts_with(&own.0))),
-        );
+        add_columns(&mut columns, sampled.into_iter().filter(|(path, _)| !self.decides_on(path)));
         let partitions =
             self.partitioned_by.iter().map(|key| (&key.column, key.transform != Transform::Identity));
         let named = partitions.chain(self.keys.iter().map(|key| (key, false)));

@@ -18,7 +18,7 @@ def test_mapped(name):
         "id": 1,
         "amount": 1.5,
         "at": "2026-12-01T08:00:00Z",
-        "card": {"no": "4111"},
+        "card": {"no": "4111", "No": "4111"},
         "os": {"n": "a", "v": {"x": 1}},
     }
     send(name, first, {"id": 2, "ID": "b", "amount": "much", "at": NOON, "tags": [1]}, "{oops", b"\xff", None)
@@ -36,12 +36,12 @@ def test_mapped(name):
         ],
     )
     errors = rows("SELECT offset, hex(value), reason FROM db.mapped__errors ORDER BY offset")
-    same(errors, [(2, "7B6F6F7073", "it is no JSON"), (3, "FF", "it is not UTF-8")])
+    same(errors, [(2, None, "it is no JSON"), (3, None, "it is not UTF-8")])
     assert "is read by mapped" in submit("source", "drop", name, fails=True)
 
     submit("sync", "stop", name)
     grow(name, 2)
-    send(name, {"id": 2.5, "os": {"new": True}, "card": {"no": "4111"}}, partition=1)
+    send(name, {"id": 2.5, "os": {"new": True}, "card": {"no": "4111"}, "CARD": [{"NO": 4111}]}, partition=1)
     submit("sync", "start", name)
     until(name, messages=1, lag=0)
     same(rows("SELECT id, os_new, __rescued__ FROM db.mapped WHERE __partition__ = 1"), [(2.5, True, None)])
@@ -141,7 +141,7 @@ def test_mostly_bad(name):
     submit("sync", "start", name)
     assert "1000 of 1000" in str(until(name, total=1001, bad=1000)["events"])
     same(rows("SELECT n FROM db.mostly_bad"), [(1,)])
-    same(rows("SELECT count(*) FROM db.mostly_bad__errors"), [(1000,)])
+    same(rows("SELECT count(*), string(value) FROM db.mostly_bad__errors GROUP BY value"), [(1000, "a,b")])
 
 
 def test_changes(name):

@@ -240,8 +240,7 @@ impl TableColumns {
         let texts = (0..self.mapping.len()).filter(|at| is_text(&self.mapping[*at]));
         self.follow_hints(cx, &Vec::from_iter(texts.map(|at| (at, Hint::Encoded(Encoding::Digits)))))?;
 
-        let said = || self.sync.columns.iter().flat_map(ColumnMapping::paths).chain(&self.sync.except);
-        fields.retain(|(path, _)| !said().any(|own| path.0.starts_with(&own.0)));
+        fields.retain(|(path, _)| !self.sync.decides_on(path));
 
         let hints = fields.iter().filter_map(|(path, declared)| {
             Some((self.mapping.iter().position(|own| own.path == *path)?, Hint::Declares(*declared)))

@@ -255,7 +255,7 @@ impl TableSink {
         let name = &sync.table;
         if bad_rows > 0 {
             table.create_errors(cx, sync)?;
-            append(cx, &self.errors.sink, id, sql::ERRORS)?;
+            append(cx, &self.errors.sink, id, &sql::errors(sync))?;
             if self.errors.is_ahead {
                 cx.record_event(format!(
                     "the checkpoint is older than {name}__errors, which gets some bad messages a second time; \

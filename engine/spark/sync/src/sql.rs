@@ -10,8 +10,16 @@ use firesteel_common::sync::{
 pub const MESSAGES: &str = "__messages__";
 pub const ERROR_COLUMNS: &str =
     "`partition` INT, `offset` BIGINT, `timestamp` TIMESTAMP, `key` BINARY, `value` BINARY, `reason` STRING";
-pub const ERRORS: &str = "SELECT `partition`, `offset`, `timestamp`, `key`, `value`, m.error AS reason FROM __messages__ \
-                          WHERE m.error IS NOT NULL";
+
+/// A message that cannot be read may have the fields that `EXCEPT` names.
+pub fn errors(sync: &SyncDefinition) -> String {
+    let bytes =
+        if sync.except.is_empty() { "`key`, `value`" } else { "binary(NULL) `key`, binary(NULL) `value`" };
+    format!(
+        "SELECT `partition`, `offset`, `timestamp`, {bytes}, m.error AS reason FROM {MESSAGES} \
+         WHERE m.error IS NOT NULL"
+    )
+}
 
 pub fn quoted(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))

@@ -120,6 +120,8 @@ struct Branch {
     /// Something in it is left out, so it is not kept as JSON text.
     leaves_out: bool,
     children: Vec<(String, Branch)>,
+    /// What is left out, by keys in lower case, for the spellings that are not among the children.
+    excluded: Vec<(String, Branch)>,
 }
 
 impl Branch {
@@ -130,14 +132,28 @@ impl Branch {
                 path.0.iter().fold(&mut root, |branch, key| branch.grown(key)).column = Some(at);
             }
         }
-        for path in &layout.except {
-            let end = path.0.iter().fold(&mut root, |branch, key| {
-                branch.leaves_out = true;
-                branch.grown(key)
-            });
-            end.is_left_out = true;
-        }
+        layout.except.iter().for_each(|path| root.leave_out(&path.0));
         root
+    }
+
+    /// In any spelling, unless a column has exactly that one.
+    fn leave_out(&mut self, path: &[String]) {
+        let Some((key, rest)) = path.split_first() else {
+            self.is_left_out = true;
+            return;
+        };
+        self.leaves_out = true;
+        self.grown(key).leave_out(rest);
+
+        let lower = key.to_lowercase();
+        let is_alike = |own: &str| own != key && own.to_lowercase() == lower;
+        for (_, other) in self.children.iter_mut().filter(|(own, _)| is_alike(own) && !rest.is_empty()) {
+            other.leave_out(rest);
+        }
+        if !self.excluded.iter().any(|(own, _)| *own == lower) {
+            self.excluded.push((lower.clone(), Self::default()));
+        }
+        self.excluded.iter_mut().filter(|(own, _)| *own == lower).for_each(|(_, any)| any.leave_out(rest));
     }
 
     fn grown(&mut self, key: &str) -> &mut Self {
@@ -170,7 +186,10 @@ impl Branch {
 
     /// Messages mostly have their keys in one order, so the search begins behind the last find.
     fn find(&self, key: &str, from: &mut usize) -> Option<&Self> {
-        let at = (*from..self.children.len()).chain(0..*from).find(|at| self.children[*at].0 == key)?;
+        let mut order = (*from..self.children.len()).chain(0..*from);
+        let Some(at) = order.find(|at| self.children[*at].0 == key) else {
+            return self.excluded.iter().find(|(own, _)| *own == key.to_lowercase()).map(|(_, any)| any);
+        };
         *from = at + 1;
         Some(&self.children[at].1)
     }
