@@ -171,8 +171,9 @@ def latest(name):
     # Unless midnight has come between.
     eventually(lambda: sum(map(until(name).get, ["lag", "messages"])), 2)
     sql(f"STOP SYNC {name}; START SYNC {name}")
+    assert "lack long values that no event has, such as of note" in until(name, "failed")["problem"]
+    sql(f"START SYNC {name}")
     eventually(lambda: rows(f"SELECT id FROM db.{name} ORDER BY id"), [(2,), (3,)])
-    tells(name, "lack long values that no event has, such as of note")
     run(f"DROP TABLE {name}; CREATE TABLE {name} (id int PRIMARY KEY)")
     sql(f"STOP SYNC {name}; START SYNC {name}")
     assert "are lost" in until(name, "failed")["problem"]

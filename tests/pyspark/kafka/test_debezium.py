@@ -30,6 +30,10 @@ def test_recorded(name, kind):
         if not total:
             declared = "" if kind == "with_schemas" else "(price DECIMAL(9,2), at TIMESTAMP_NTZ) USING delta"
             start(name, f"{declared} FORMAT debezium KEYS (id)")
+            if declared:
+                # One row is of January 1970, which as milliseconds would be of 2008.
+                assert "looks like milliseconds" in until(name, "failed")["problem"]
+                sql(f"START SYNC {name}")
         total += len(step["messages"])
         until(name, total=total)
         same(rows(f"SELECT {COLUMNS} FROM db.{name} ORDER BY id"), list(map(tuple, step["rows"])))
@@ -110,15 +114,34 @@ def test_arrays_and_what_is_misread(name):
     row = change("c", 1, 1, id="007", at=1_700_000_000_000, **arrays)
     send(name, {"schema": {"fields": [{"field": "after", "fields": fields}]}, "payload": row})
     start(name, "(id INT, at TIMESTAMP) USING delta FORMAT debezium KEYS (id)")
-    said = str(until(name, total=1)["events"])
-    assert "007 and 7 are one row" in said and "looks like" not in said
+    assert "007 and 7 would be one row" in until(name, "failed")["problem"]
+    sql(f"START SYNC {name}")
+    until(name, total=1)
     same(
         rows(f"SELECT days, prices, times, words FROM db.{name}"),
         [('["1970-01-02",null]', "[[-12.34],[]]", '["1970-01-01T00:00:01.500"]', '["AQ=="]')],
     )
 
     send(name, change("u", 2, 1, id=7, at=1_700_000_000_000_000))
-    assert "now has one that looks like microseconds" in str(until(name, total=2)["events"])
+    assert "now has one that looks like microseconds" in until(name, "failed")["problem"]
+
+
+def test_an_order_or_a_value_that_is_in_doubt_fails_once(name):
+    grow(name, 2)
+    send(name, {"op": "c", "after": {"id": "7", "note": "first"}})
+    start(name, "(id INT) USING delta FORMAT debezium KEYS (id)")
+    until(name, total=1)
+
+    doubts = {
+        "two partitions": {"id": 7, "note": "second"},
+        "lack long values": {"id": 8, "note": "__debezium_unavailable_value"},
+    }
+    for total, (words, row) in enumerate(doubts.items(), 2):
+        send(name, {"op": "u", "after": row}, partition=1)
+        assert words in until(name, "failed")["problem"]
+        sql(f"START SYNC {name}")
+        until(name, total=total)
+    same(rows(f"SELECT id, note FROM db.{name} ORDER BY id"), [(7, "second"), (8, None)])
 
 
 def test_avro_values_that_fit_no_column(name):

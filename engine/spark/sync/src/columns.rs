@@ -28,6 +28,8 @@ const DECLARED: &str = "declared";
 const ENCODINGS: &str = "encodings";
 /// The file with the key of a database's table, unless copies replace all rows.
 const KEY: &str = "key";
+/// The file with the doubts for which the sync has failed once.
+const DOUBTS: &str = "doubts";
 
 /// Takes any `BIGINT`, and most fractions.
 const WIDE_DECIMAL: ColumnType = ColumnType::Decimal(38, 18);
@@ -277,10 +279,8 @@ impl TableColumns {
             };
             wanted.extend((wider != *data_type).then_some((at, wider)));
 
-            if let Some(notice) = self.misreading(at, hint).filter(|_| wider == *data_type)
-                && self.told.insert(notice.clone())
-            {
-                cx.record_event(notice);
+            if wider == *data_type {
+                self.check_misreading(cx, at, hint)?;
             }
         }
 
@@ -291,30 +291,57 @@ impl TableColumns {
         Ok(is_changed)
     }
 
-    /// What becomes of a value with this hint if its column stays as it is.
-    fn misreading(&self, at: usize, hint: Hint) -> Option<String> {
+    /// For what may be wrong, and only a person can judge. Whoever starts the sync again has read why.
+    pub fn fail_once(&self, doubt: &str, why: &str) -> Result<(), Condition> {
+        let mut doubts: BTreeSet<String> = read(&self.directory, DOUBTS)?.unwrap_or_default();
+        if !doubts.insert(doubt.to_owned()) {
+            return Ok(());
+        }
+
+        write(&self.directory, DOUBTS, doubts)?;
+        Err(invalid_stream("SYNC_IN_DOUBT", format!("{why}. START SYNC goes on all the same")))
+    }
+
+    /// For a value with this hint whose column stays as it is.
+    fn check_misreading(
+        &mut self,
+        cx: &StatementContext<'_>,
+        at: usize,
+        hint: Hint,
+    ) -> Result<(), Condition> {
         let ColumnMapping { name, data_type, .. } = &self.mapping[at];
         let table = &self.sync.table;
         match hint {
-            Hint::Declares(ColumnType::String) if data_type.is_number() && self.keys().contains(&at) => {
-                Some(format!(
-                    "the key {name} of {table} is {data_type}, and its source has texts, so 007 and 7 are one row; \
-                 ALTER SYNC … ({name} STRING) keeps them apart"
-                ))
+            Hint::AmbiguousKey => {
+                let why = format!(
+                    "the key {name} of {table} is {data_type}, and its source has texts with leading zeros or \
+                     the like, so 007 and 7 would be one row; ALTER SYNC … ({name} STRING) keeps them apart"
+                );
+                self.fail_once(&format!("key {name}"), &why)
             }
             Hint::Encoded(own) => {
-                let fixed = self.encodings.get(name)?.unit()?;
-                let found = own.unit().filter(|found| *found != fixed)?;
-                Some(format!(
-                    "{name} of {table} is read in {fixed}, as its first values were, and now has one that looks like \
-                     {found}; if its precision has changed, let Debezium send schemas"
-                ))
+                let fixed = self.encodings.get(name).and_then(|fixed| fixed.unit());
+                let Some((fixed, found)) = fixed.zip(own.unit()).filter(|(fixed, found)| fixed != found)
+                else {
+                    return Ok(());
+                };
+                let why = format!(
+                    "{name} of {table} is read in {fixed}, as its first values were, and now has one that looks \
+                     like {found}; if its precision has changed, let Debezium send schemas"
+                );
+                self.fail_once(&format!("unit {name} {found}"), &why)
             }
-            Hint::EmptyPartition => Some(format!(
-                "{table} is partitioned by {name}, so Delta reads its empty strings as NULL; \
-                 coalesce({name}, '') gives them back, and Iceberg keeps both apart"
-            )),
-            Hint::Declares(_) | Hint::Needs(_) => None,
+            Hint::EmptyPartition => {
+                let notice = format!(
+                    "{table} is partitioned by {name}, so Delta reads its empty strings as NULL; \
+                     coalesce({name}, '') gives them back, and Iceberg keeps both apart"
+                );
+                if self.told.insert(notice.clone()) {
+                    cx.record_event(notice);
+                }
+                Ok(())
+            }
+            Hint::Declares(_) | Hint::Needs(_) => Ok(()),
         }
     }
 

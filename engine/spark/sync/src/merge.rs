@@ -225,6 +225,18 @@ impl ChangeBatch<'_> {
         )
     }
 
+    /// Has a row if a change without a position is of a key that another partition has had, too.
+    pub fn unordered_keys(&self) -> String {
+        let keys = self.key_list("");
+        format!(
+            "SELECT 1 FROM (SELECT {keys}, __partition__, __position__ IS NULL AND __op__ IN ('c', 'u', 'd') \
+             FROM ({}) UNION ALL SELECT {keys}, __partition__, false FROM {}) a ({keys}, __partition__, __unsure__) \
+             GROUP BY {keys} HAVING min(__partition__) < max(__partition__) AND bool_or(__unsure__) LIMIT 1",
+            self.changes(),
+            self.table
+        )
+    }
+
     /// One row for each key. A copy and most small batches have no more, and need no sorting.
     pub fn source(&self) -> String {
         if self.has_unique_keys && !self.has_new_keys {

@@ -286,16 +286,38 @@ impl TableSink {
         if self.columns.is_of_database && survey.truncation.is_some() {
             changes.replaces_duplicates = !execute(cx, &changes.duplicates())?.is_empty();
         }
-        self.note_incomplete_rows(cx, survey, &changes)?;
+        self.check_complete(cx, id, survey, &changes)?;
+        self.check_order(cx, survey, &changes)?;
 
         // A `MERGE` names its source in many queries, each of which would resolve it again.
         define_view(cx, CHANGES, select(&fresh(cx), &changes.source())?)?;
         execute(cx, &changes.merge(CHANGES)).map(drop)
     }
 
-    fn note_incomplete_rows(
+    /// Without a position in the database's log, only the clocks of Kafka's clients order two partitions.
+    fn check_order(
         &self,
         cx: &StatementContext<'_>,
+        survey: &Survey,
+        changes: &ChangeBatch<'_>,
+    ) -> Result<(), Condition> {
+        let TableColumns { sync, is_of_database, .. } = &self.columns;
+        if *is_of_database || !survey.lacks_positions || execute(cx, &changes.unordered_keys())?.is_empty() {
+            return Ok(());
+        }
+
+        let why = format!(
+            "a key of {} has changes in two partitions, and without a position in the database's log only the \
+             messages' timestamps order them; check that the producers' clocks agree",
+            sync.table
+        );
+        self.columns.fail_once("order", &why)
+    }
+
+    fn check_complete(
+        &self,
+        cx: &StatementContext<'_>,
+        id: u64,
         survey: &Survey,
         changes: &ChangeBatch<'_>,
     ) -> Result<(), Condition> {
@@ -308,12 +330,12 @@ impl TableSink {
         }
 
         let repair = if *is_of_database { ", and ALTER SYNC … COPY AGAIN fills them in" } else { "" };
-        cx.record_event(format!(
-            "rows that are new to {} or have a new key lack long values that no event has, such as of {column}; \
-             REPLICA IDENTITY FULL prevents that{repair}",
+        let why = format!(
+            "rows that are new to {} or have a new key lack long values that no event has, such as of {column}, \
+             which would be NULL; REPLICA IDENTITY FULL prevents that{repair}",
             sync.table
-        ));
-        Ok(())
+        );
+        self.columns.fail_once(&format!("values {id}"), &why)
     }
 }
 

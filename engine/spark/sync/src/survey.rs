@@ -22,6 +22,8 @@ pub struct Survey {
     pub has_new_keys: bool,
     /// No key has two events.
     pub has_unique_keys: bool,
+    /// A change does not say where it is in the database's log.
+    pub lacks_positions: bool,
     pub new_fields: Vec<(JsonPath, ColumnType)>,
     /// With their columns' indexes. The most frequent come first.
     pub hints: Vec<(usize, Hint)>,
@@ -45,11 +47,23 @@ impl Survey {
              count_if(m.rescued IS NOT NULL AND m.error IS NULL AND `value` IS NOT NULL), \
              count_if(m.error = '{SEVERAL_DOCUMENTS}'), count_if(m.placeholder IS NOT NULL AND {is_move}), \
              count_if({is_move}), {repeats}, count(m.unknown), count(m.hints), \
-             count_if(m.op = 't'), min(m.placeholder), min(m.error) FROM {MESSAGES}"
+             count_if(m.op = 't'), count_if(m.op IN ('c', 'u', 'd') AND m.position IS NULL), \
+             min(m.placeholder), min(m.error) FROM {MESSAGES}"
         );
         let mut totals = execute(cx, &query)?.pop().unwrap_or_default();
-        let [rows, bad_rows, rescued_rows, several, moves, new_keys, repeats, unknown, hints, truncations] =
-            counts(&totals);
+        let [
+            rows,
+            bad_rows,
+            rescued_rows,
+            several,
+            moves,
+            new_keys,
+            repeats,
+            unknown,
+            hints,
+            truncations,
+            unplaced,
+        ] = counts(&totals);
         let reason = totals.pop().flatten().unwrap_or_default();
         let incomplete_column = totals.pop().flatten();
 
@@ -61,6 +75,7 @@ impl Survey {
             has_moves: moves > 0,
             has_new_keys: new_keys > 0,
             has_unique_keys: repeats == 0,
+            lacks_positions: unplaced > 0,
             new_fields: if unknown > 0 { items(cx, "m.unknown", "min(`offset`)")? } else { Vec::new() },
             hints: if hints > 0 { items(cx, "m.hints", "count(*) DESC")? } else { Vec::new() },
             truncation: if truncations > 0 { last_truncation(cx)? } else { None },

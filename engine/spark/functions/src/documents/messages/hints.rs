@@ -42,6 +42,16 @@ pub enum Hint {
     Encoded(Encoding),
     /// The value is an empty text, which the table reads as NULL.
     EmptyPartition,
+    /// A key is a text such as `007`, which becomes the same number as another text.
+    AmbiguousKey,
+}
+
+/// Whether no other text of a column is likely to be this number.
+pub fn is_plain_number(text: &str, may_have_fraction: bool) -> bool {
+    let unsigned = text.strip_prefix('-').filter(|rest| *rest != "0").unwrap_or(text);
+    let (whole, fraction) = unsigned.split_once('.').filter(|_| may_have_fraction).unwrap_or((unsigned, ""));
+    whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit())
+        && (whole == "0" || !whole.starts_with('0'))
 }
 
 /// The unit in which a number is 0001-01-01 or 9999-12-31, which stand for "always" and "never".

@@ -463,6 +463,17 @@ fn fill<'a>(
             found.into_iter().for_each(|(_, at)| rescue(&mapping.path, at));
             filled.lacking = filled.lacking.or(is_key.then_some(&mapping.name));
         }
+        if let Some(Value::Text(text)) = value.as_ref().filter(|_| is_key && fits && layout.is_survey) {
+            let is_plain = match mapping.data_type {
+                ColumnType::Int | ColumnType::BigInt => hints::is_plain_number(text, false),
+                ColumnType::Decimal(..) if rules.encoding == Some(Encoding::Digits) => {
+                    hints::is_plain_number(text, true)
+                }
+                ColumnType::Double => hints::is_plain_number(text, true),
+                _ => true,
+            };
+            filled.hints.extend((!is_plain).then_some((number, Hint::AmbiguousKey)));
+        }
         match value {
             Some(Value::Text(text)) if fits && text == UNAVAILABLE => {
                 filled.placeholder = Some(&mapping.name)
