@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from broker import grow, producer, send
-from managed import rows, same, spark, sql, start, submit, until
+from managed import home, rows, same, spark, sql, start, submit, until
 from mock_server import serving
 
 RECORDED = json.loads(lzma.decompress(Path(__file__).with_name("debezium").joinpath("recorded.json.xz").read_bytes()))
@@ -58,6 +58,30 @@ def test_tombstones_and_a_new_server(name):
     send(name, change("u", 30, 60_000, id=2, yen="2"), change("d", 31, 60_000, id=3), change("d", 32, 1, id=1))
     until(name, total=10, bad=0)
     same(rows(f"SELECT id, yen FROM db.{name} ORDER BY id"), [(0, 999), (1, 1200), (2, 2)])
+
+
+def test_an_insert_that_is_sent_again_revives_no_row(name):
+    def after(total, *messages):
+        send(name, *messages)
+        until(name, total=total)
+        return rows(f"SELECT id FROM db.{name} ORDER BY id")
+
+    inserts = [change("c", 10, 1, id=1), change("c", 11, 1, id=2)]
+    send(name, *inserts)
+    start(name, f"USING iceberg LOCATION '{home}/{name}' FORMAT debezium KEYS (id)")
+    until(name, total=2)
+    moved = change("u", 13, 1, id=3) | {"before": {"id": 2}}
+    same(after(4, change("d", 12, 1, id=1), moved), [(3,)])
+
+    # The next batch compacts the positions.
+    sql(f"STOP SYNC {name}")
+    (noted,) = Path(home, name).glob("_sync/*/compacted")
+    noted.write_text("0")
+    sql(f"START SYNC {name}")
+    same(after(6, *inserts), [(3,)])
+    same(after(8, *inserts), [(3,)])
+    assert "not compacted" not in str(until(name)["events"])
+    same(after(9, change("c", 14, 1, id=1)), [(1,), (3,)])
 
 
 def test_order_across_partitions(name):

@@ -4,6 +4,7 @@
 //! the three formats have no place for them in common; it holds its batch's number, as that of any streaming sink does.
 
 mod columns;
+mod deletes;
 mod instance;
 mod merge;
 mod messages;

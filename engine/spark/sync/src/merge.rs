@@ -30,7 +30,7 @@ pub fn time(position: &str) -> String {
 }
 
 /// Whether one position is before the other in the same log. One of release 0.3 has no time, so `sent` stands in.
-fn is_before(one: &str, other: &str, sent: &str) -> String {
+pub fn is_before(one: &str, other: &str, sent: &str) -> String {
     let is_newer =
         format!("{} - {CLOCK_SKEW_MS} > coalesce({}, unix_millis({sent}))", time(one), time(other));
     format!(
@@ -56,7 +56,7 @@ pub struct ChangeBatch<'a> {
 }
 
 impl ChangeBatch<'_> {
-    fn key_names(&self) -> impl Iterator<Item = String> {
+    pub fn key_names(&self) -> impl Iterator<Item = String> {
         self.keys.iter().map(|at| quoted(&self.mapping[*at].name))
     }
 

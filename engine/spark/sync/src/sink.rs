@@ -1,6 +1,7 @@
 //! A batch of a sync: survey its messages, fit the columns to them, commit the bad messages, and then the others.
 
 use super::columns::TableColumns;
+use super::deletes;
 use super::instance;
 use super::merge::ChangeBatch;
 use super::messages::Messages;
@@ -290,7 +291,12 @@ impl TableSink {
         self.check_order(cx, survey, &changes)?;
 
         // A `MERGE` names its source in many queries, each of which would resolve it again.
-        define_view(cx, CHANGES, select(&fresh(cx), &changes.source())?)?;
+        let checkpoint = &self.columns.directory;
+        define_view(cx, CHANGES, select(&fresh(cx), &deletes::source(checkpoint, &changes)?)?)?;
+        // PostgreSQL's own slot sends whole batches again, and never a part of one.
+        if !self.columns.is_of_database && (survey.has_deletes || survey.has_new_keys) {
+            deletes::record(cx, checkpoint, &changes, CHANGES)?;
+        }
         execute(cx, &changes.merge(CHANGES)).map(drop)
     }
 

@@ -24,6 +24,7 @@ pub struct Survey {
     pub has_unique_keys: bool,
     /// A change does not say where it is in the database's log.
     pub lacks_positions: bool,
+    pub has_deletes: bool,
     pub new_fields: Vec<(JsonPath, ColumnType)>,
     /// With their columns' indexes. The most frequent come first.
     pub hints: Vec<(usize, Hint)>,
@@ -48,7 +49,7 @@ impl Survey {
              count_if(m.error = '{SEVERAL_DOCUMENTS}'), count_if(m.placeholder IS NOT NULL AND {is_move}), \
              count_if({is_move}), {repeats}, count(m.unknown), count(m.hints), \
              count_if(m.op = 't'), count_if(m.op IN ('c', 'u', 'd') AND m.position IS NULL), \
-             min(m.placeholder), min(m.error) FROM {MESSAGES}"
+             count_if(m.op = 'd'), min(m.placeholder), min(m.error) FROM {MESSAGES}"
         );
         let mut totals = execute(cx, &query)?.pop().unwrap_or_default();
         let [
@@ -63,6 +64,7 @@ impl Survey {
             hints,
             truncations,
             unplaced,
+            deletes,
         ] = counts(&totals);
         let reason = totals.pop().flatten().unwrap_or_default();
         let incomplete_column = totals.pop().flatten();
@@ -76,6 +78,7 @@ impl Survey {
             has_new_keys: new_keys > 0,
             has_unique_keys: repeats == 0,
             lacks_positions: unplaced > 0,
+            has_deletes: deletes > 0,
             new_fields: if unknown > 0 { items(cx, "m.unknown", "min(`offset`)")? } else { Vec::new() },
             hints: if hints > 0 { items(cx, "m.hints", "count(*) DESC")? } else { Vec::new() },
             truncation: if truncations > 0 { last_truncation(cx)? } else { None },

@@ -75,9 +75,9 @@ impl Schedule {
         self.batches = 0;
 
         let name = table.name.join(".");
-        if let Err(error) =
-            self.compacted.renew(&self.checkpoint).and_then(|()| for_both(cx, table, Upkeep::compact))
-        {
+        let compacted =
+            self.compacted.renew(&self.checkpoint).and_then(|()| for_both(cx, table, Upkeep::compact));
+        if let Err(error) = compacted.and_then(|()| super::deletes::compact(cx, &self.checkpoint)) {
             cx.record_event(format!("the small files of {name} were not compacted: {}", error.message));
         }
         if let Err(error) = self.expire(cx, table) {
