@@ -187,13 +187,23 @@ def warned(name):
             CREATE TABLE keyed PARTITION OF {name} (PRIMARY KEY (n)) FOR VALUES FROM (10) TO (20);
             CREATE UNLOGGED TABLE scratch PARTITION OF {name} DEFAULT;
             INSERT INTO {name} VALUES (1, 1, '__debezium_unavailable_value'), (11, 1, '')""")
-    start(name, "USING delta")
+    fails(name, "unlogged partitions")
+    run("DROP TABLE scratch")
+    fails(name, "generated column twice")
+    fails(name, "ALTER TABLE bare REPLICA IDENTITY", "EXCEPT (twice)")
+    same(run("SELECT pubname FROM pg_publication"), [])
+
+    run("ALTER TABLE bare REPLICA IDENTITY FULL; ALTER TABLE keyed REPLICA IDENTITY FULL")
+    start(name, "USING delta EXCEPT (twice)")
     until(name, messages=2)
+    tells(name, f"{name}.note has the text")
+
+    run(f"""ALTER TABLE bare REPLICA IDENTITY DEFAULT; ALTER TABLE keyed REPLICA IDENTITY DEFAULT;
+            ALTER TABLE {name} ADD thrice int GENERATED ALWAYS AS (3 * n) STORED; INSERT INTO {name} VALUES (3, 3)""")
+    assert "generated column thrice" in until(name, "failed")["problem"]
+    sql(f"START SYNC {name}")
     tells(name, "ALTER TABLE bare REPLICA IDENTITY")
     tells(name, "ALTER TABLE keyed REPLICA IDENTITY")
-    tells(name, "are not synced: scratch")
-    tells(name, "are not synced: twice")
-    tells(name, f"{name}.note has the text")
 
     # The log does not say that 12 was 11.
     run(f"INSERT INTO {name} VALUES (2, 2); UPDATE {name} SET id = 12 WHERE id = 11")

@@ -95,11 +95,14 @@ impl Database {
         table: &ReplicatedTable,
     ) -> Result<Target, Condition> {
         let mapping = sync.mapping(table.fields.iter().cloned());
-        let mut named = mapping.iter().map(|column| &column.path).chain(&sync.except);
+        let is_new =
+            !matches!(cx.find(&Vec::from_iter(sync.table.split('.').map(str::to_owned))), Ok(Some(_)));
+        let left_out = sync.except.iter().filter(|path| !table.generated.contains(&path.0[0]));
+        let mut named = mapping.iter().map(|column| &column.path).chain(left_out);
         if let Some(path) = named.find(|path| !table.fields.iter().any(|(own, _)| own == *path)) {
             let missing = format!("{} has no column {}", table.name, path.0.join("."));
             // At first that is a typo; later the column may have been dropped.
-            if !matches!(cx.find(&Vec::from_iter(sync.table.split('.').map(str::to_owned))), Ok(Some(_))) {
+            if is_new {
                 return Err(invalid_stream(
                     "INVALID_SYNC_COLUMN",
                     format!("{missing}; mind the case of its name, and create the sync again"),
@@ -107,6 +110,14 @@ impl Database {
             }
             cx.engine.notify(missing);
         }
+        if let Some((_, why)) = generated_columns(&sync, table).next().filter(|_| is_new) {
+            return Err(invalid_stream("INVALID_SYNC_COLUMN", why));
+        }
+        // The publication would make the database refuse its owner's statements.
+        if let Some(why) = table.notices.first().filter(|_| is_new) {
+            return Err(invalid_stream("INVALID_SYNC_TABLE", why.clone()));
+        }
+
         let column_of = |key: &String| {
             let column = mapping.iter().find(|column| column.path.0.iter().eq([key]));
             column.map(|column| column.name.clone()).ok_or_else(|| {
@@ -120,4 +131,20 @@ impl Database {
             (MessageFormat::Debezium, table.keys.iter().map(column_of).collect::<Result<_, _>>()?);
         Ok(Target { sync, mapping, is_of_database: true })
     }
+}
+
+/// Those that `EXCEPT` does not name, each with the reason why that is needed.
+pub fn generated_columns<'a>(
+    sync: &'a SyncDefinition,
+    table: &'a ReplicatedTable,
+) -> impl Iterator<Item = (&'a String, String)> {
+    let is_wanted = |name: &&String| sync.except.iter().all(|path| path.0[0] != **name);
+    table.generated.iter().filter(is_wanted).map(|name| {
+        let why = format!(
+            "PostgreSQL does not replicate the generated column {name} of {}; name it in EXCEPT, and compute it \
+             in a view of the lake table",
+            table.name
+        );
+        (name, why)
+    })
 }

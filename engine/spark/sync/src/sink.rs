@@ -5,7 +5,7 @@ use super::deletes;
 use super::instance;
 use super::merge::ChangeBatch;
 use super::messages::Messages;
-use super::postgres::Database;
+use super::postgres::{Database, generated_columns};
 use super::restores;
 use super::sql;
 use super::statements::{counts, define_view, execute, fresh, select};
@@ -126,6 +126,9 @@ impl Sink for SyncSink {
                 Some(described) => {
                     columns.follow_source(cx, described[index].fields.clone())?;
                     columns.check_new_key(cx)?;
+                    for (name, why) in generated_columns(&columns.sync, &described[index]) {
+                        columns.fail_once(&format!("generated {name}"), &why)?;
+                    }
                     Messages::of(cx, rows.clone(), &format!("table_index = {index}"))?
                 }
                 None => Messages::of(cx, rows.clone(), "true")?,

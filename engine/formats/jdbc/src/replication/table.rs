@@ -28,8 +28,8 @@ pub struct ReplicatedTable {
     /// The columns of its replica identity.
     pub keys: Vec<String>,
     /// PostgreSQL does not replicate these.
-    pub(super) generated: Vec<String>,
-    /// What the log lacks of it, and the way out.
+    pub generated: Vec<String>,
+    /// Its partitions that lack its replica identity, and the way out.
     pub notices: Vec<String>,
     /// A partition logs another key than the table's, so its updates may not say which row they replace.
     pub(super) has_foreign_identity: bool,
@@ -94,12 +94,6 @@ impl ReplicatedTable {
                  or REPLICA IDENTITY USING INDEX"
             )));
         }
-        if !table.generated.is_empty() {
-            table.notices.push(format!(
-                "generated columns of {name} are not synced: {}; compute them in a view of the lake table",
-                table.generated.join(", ")
-            ));
-        }
         if table.is_partitioned {
             table.check_identities(client).await?;
             table.check_logged(client).await?;
@@ -134,20 +128,20 @@ impl ReplicatedTable {
         Ok(())
     }
 
-    async fn check_logged(&mut self, client: &mut (dyn Client + 'static)) -> Result<()> {
+    async fn check_logged(&self, client: &mut (dyn Client + 'static)) -> Result<()> {
         let query = format!(
             "SELECT oid::regclass FROM pg_class WHERE oid IN ({}) AND relpersistence = 'u' ORDER BY 1",
             leaves(self.oid)
         );
         let unlogged = client.query(&query).await?.concat();
-        if !unlogged.is_empty() {
-            self.notices.push(format!(
-                "changes of unlogged partitions of {} are not synced: {}; run ALTER TABLE … SET LOGGED",
-                self.name,
-                unlogged.join(", ")
-            ));
+        if unlogged.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        Err(refused(format!(
+            "the log lacks the changes of the unlogged partitions of {}: {}; run ALTER TABLE … SET LOGGED",
+            self.name,
+            unlogged.join(", ")
+        )))
     }
 
     pub(super) fn select_all(&self) -> String {
