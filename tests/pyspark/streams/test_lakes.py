@@ -443,3 +443,17 @@ def test_a_retention_of_transactions_excuses_no_restore(home):
     add()
     with refused("STREAMING_SINK_BATCHES_LOST"):
         query.processAllAvailable()
+
+
+def test_a_source_whose_last_read_commit_is_gone_may_have_been_restored(home):
+    _, stream, append, _ = lake_source(home, "paimon")
+    assert batches(stream(), f"{home}/own")
+    read = list(Path(home, "t/snapshot").glob("snapshot-*"))
+    append(6)
+    for snapshot in read:
+        snapshot.unlink()
+
+    with refused("would go unnoticed"):
+        batches(stream(), f"{home}/own")
+    Path(home, "own/checkpoint/sources/0/last-read").unlink()
+    same(batches(stream(), f"{home}/own"), [[(6,)]])

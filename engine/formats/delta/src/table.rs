@@ -261,6 +261,11 @@ impl LakeTable for DeltaTable {
         self.exists().then_some(self.snapshot.version.cast_signed())
     }
 
+    async fn commit_time(&self, version: i64) -> Option<i64> {
+        let actions = self.log.commit(version.cast_unsigned()).await.ok()?;
+        actions.iter().find_map(|action| action.commit_info.as_ref()?.get("timestamp")?.as_i64())
+    }
+
     async fn history(&self, limit: usize) -> Result<Vec<SnapshotInfo>> {
         let info = |commit: &Commit| SnapshotInfo {
             id: commit.version.cast_signed(),

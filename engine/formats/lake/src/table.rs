@@ -131,6 +131,13 @@ pub trait LakeTable: Any + Debug + Send + Sync {
     /// The snapshots that lead to this version, the newest first.
     async fn history(&self, limit: usize) -> Result<Vec<SnapshotInfo>>;
 
+    /// As the commit itself records it, so that a copy of the table has the same. `None` if it is gone.
+    async fn commit_time(&self, snapshot_id: i64) -> Option<i64> {
+        let version = self.as_of(&Version::Named(snapshot_id.to_string())).await.ok()?;
+        let found = version.history(1).await.ok()?.pop()?;
+        (found.id == snapshot_id).then_some(found.timestamp_ms)
+    }
+
     /// To be read, not changed.
     async fn as_of(&self, version: &Version) -> Result<Arc<dyn LakeTable>>;
 

@@ -3,6 +3,8 @@
 //! A table that is restored from a backup gives its version numbers to other commits, which the stream would skip.
 //! Delta's offsets have no place for a commit's time, so it is a file of the source's directory.
 
+use firesteel_lake::LakeTable;
+use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::directory::Directory;
 use firesteel_spark_session::errors::invalid_stream;
 use firesteel_spark_tree::Condition;
@@ -16,7 +18,7 @@ struct Commit {
     timestamp_ms: i64,
 }
 
-/// `time_of` gives the time of a version's commit in the table as it is now, unless that has expired.
+/// Its methods take the table as it is now.
 pub struct LastRead {
     directory: Directory,
     table: String,
@@ -36,10 +38,11 @@ impl LastRead {
     /// A query that starts at `latest` counts on that version before it has read anything.
     pub fn begin_after(
         &mut self,
+        cx: &StatementContext<'_>,
+        table: &dyn LakeTable,
         version: i64,
-        time_of: impl Fn(i64) -> Option<i64>,
     ) -> Result<(), Condition> {
-        if self.commit.is_some() { Ok(()) } else { self.advance(version, time_of) }
+        if self.commit.is_some() { Ok(()) } else { self.advance(cx, table, version) }
     }
 
     pub fn forget(&mut self) {
@@ -48,23 +51,53 @@ impl LastRead {
     }
 
     /// An idle query does not read the commit again at each poll.
-    pub fn check_once(&mut self, time_of: impl Fn(i64) -> Option<i64>) -> Result<(), Condition> {
-        if self.is_checked { Ok(()) } else { self.check(time_of) }
+    pub fn check_once(&mut self, cx: &StatementContext<'_>, table: &dyn LakeTable) -> Result<(), Condition> {
+        if self.is_checked { Ok(()) } else { self.check(cx, table) }
     }
 
-    fn check(&mut self, time_of: impl Fn(i64) -> Option<i64>) -> Result<(), Condition> {
-        if self.commit.is_some_and(|read| time_of(read.version).is_some_and(|now| now != read.timestamp_ms)) {
-            return Err(lost_commits(&self.table));
+    fn check(&mut self, cx: &StatementContext<'_>, table: &dyn LakeTable) -> Result<(), Condition> {
+        if let Some(read) = self.commit {
+            match cx.wait(table.commit_time(read.version))? {
+                Some(now) if now != read.timestamp_ms => return Err(lost_commits(&self.table)),
+                None if !self.is_checked => self.check_gone(cx, table, read.version)?,
+                _ => {}
+            }
         }
 
         self.is_checked = true;
         Ok(())
     }
 
+    /// If the next commit is gone, too, the source itself finds that out.
+    fn check_gone(
+        &self,
+        cx: &StatementContext<'_>,
+        table: &dyn LakeTable,
+        version: i64,
+    ) -> Result<(), Condition> {
+        let oldest = cx.wait(table.history(usize::MAX))??.pop();
+        if oldest.is_none_or(|oldest| Some(oldest.id) != version.checked_add(1)) {
+            return Ok(());
+        }
+
+        let message = format!(
+            "the commit {version} of {}, which the query has read last, has been cleaned up, so a restore from a \
+             backup would go unnoticed; if there was none, delete {}",
+            self.table,
+            self.directory.below(FILE).address()
+        );
+        Err(invalid_stream("STREAMING_SOURCE_SNAPSHOT_LOST", message))
+    }
+
     /// Before a batch that ends in `version`: the sink may get its rows although the checkpoint never commits it.
-    pub fn advance(&mut self, version: i64, time_of: impl Fn(i64) -> Option<i64>) -> Result<(), Condition> {
-        let next = time_of(version).map(|timestamp_ms| Commit { version, timestamp_ms });
-        self.check(time_of)?;
+    pub fn advance(
+        &mut self,
+        cx: &StatementContext<'_>,
+        table: &dyn LakeTable,
+        version: i64,
+    ) -> Result<(), Condition> {
+        let next = cx.wait(table.commit_time(version))?.map(|timestamp_ms| Commit { version, timestamp_ms });
+        self.check(cx, table)?;
 
         if let Some(next) = next.filter(|next| self.commit != Some(*next)) {
             self.directory.overwrite(FILE, format!("{version} {}", next.timestamp_ms).into_bytes())?;

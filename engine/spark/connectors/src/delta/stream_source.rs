@@ -173,7 +173,7 @@ impl DeltaSource {
     fn note_latest(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
         let Some(first) = self.first_commit.filter(|_| self.format.starts_at_latest()) else { return Ok(()) };
         let before = first.saturating_sub(1).cast_signed();
-        self.last_read.begin_after(before, |version| commit_time(cx, &self.table, version))
+        self.last_read.begin_after(cx, self.table.as_ref(), before)
     }
 
     fn follow_new_start(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
@@ -349,7 +349,7 @@ impl Source for DeltaSource {
         }
 
         let latest = self.pinned.map_or_else(|| self.latest(cx), Ok)?;
-        self.last_read.check_once(|version| commit_time(cx, &self.table, version))?;
+        self.last_read.check_once(cx, self.table.as_ref())?;
         let start = self.position(start)?;
         let is_known = start.is_some() || self.format.starts_at_latest();
         let start = start.unwrap_or(self.origin(latest));
@@ -388,7 +388,7 @@ impl Source for DeltaSource {
         let mut changes = ChangeBatch::default();
         if let Some(end) = self.position(end)? {
             let last_version = end.last_version_read().cast_signed();
-            self.last_read.advance(last_version, |version| commit_time(cx, &self.table, version))?;
+            self.last_read.advance(cx, self.table.as_ref(), last_version)?;
 
             let first = if end.is_snapshot { end.version } else { end.version.saturating_sub(1) };
             let mut at = self.position(start)?.unwrap_or(self.origin(first));
@@ -426,11 +426,6 @@ impl Source for DeltaSource {
         let scan = cx.with_files(async |files| open.read_files(&files, &self.format.options, &added))?;
         Ok((Rows::of(scan.with_files, &scan.schema)?, added.is_empty().then_some(0)))
     }
-}
-
-fn commit_time(cx: &StatementContext<'_>, table: &DeltaTable, version: i64) -> Option<i64> {
-    let actions = cx.wait(table.log.commit(version.cast_unsigned())).ok()?.ok()?;
-    actions.iter().find_map(|action| action.commit_info.as_ref()?.get("timestamp")?.as_i64())
 }
 
 /// Each insert into an identity column changes its high water mark, and nothing that a reader sees.

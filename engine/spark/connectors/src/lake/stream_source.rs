@@ -3,7 +3,7 @@
 use crate::budget::Budget;
 use crate::last_read::LastRead;
 use firesteel_lake::definition::id_of;
-use firesteel_lake::{ChangeKind, FileScanTask, LakeTable, Version, snapshots_after};
+use firesteel_lake::{ChangeKind, FileScanTask, LakeTable, snapshots_after};
 use firesteel_spark_lakes::lake::OpenTable;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
@@ -208,9 +208,7 @@ impl SourceFormat for LakeStream {
                 .map_err(|error| source.directory.unusable(error))?;
             source.stream.start = id.map_or(Start::Oldest, |id| Start::At(Position::after(id)));
             if let Some(id) = id {
-                source
-                    .last_read
-                    .begin_after(id, |snapshot| commit_time(cx, source.newest.as_ref(), snapshot))?;
+                source.last_read.begin_after(cx, source.newest.as_ref(), id)?;
             }
         }
         Ok(Box::new(source))
@@ -331,7 +329,7 @@ impl LakeSource {
 
     /// Has `steps` lead from `start` to the newest snapshot.
     fn follow(&mut self, cx: &StatementContext<'_>, start: Position) -> Result<(), Condition> {
-        self.last_read.check_once(|snapshot| commit_time(cx, self.newest.as_ref(), snapshot))?;
+        self.last_read.check_once(cx, self.newest.as_ref())?;
 
         let passed = self.steps.iter().take_while(|step| step.snapshot != start.snapshot).count();
         self.steps.drain(..passed);
@@ -443,8 +441,7 @@ impl Source for LakeSource {
             self.follow(cx, start)?;
             let last = self.steps.iter().position(|step| step.snapshot == end.snapshot);
             let last = last.ok_or_else(|| lost(self))?;
-            self.last_read
-                .advance(end.snapshot, |snapshot| commit_time(cx, self.newest.as_ref(), snapshot))?;
+            self.last_read.advance(cx, self.newest.as_ref(), end.snapshot)?;
 
             for number in 0..=last {
                 let (at, files) = self.step(cx, start, number)?;
@@ -456,10 +453,4 @@ impl Source for LakeSource {
         let scan = cx.with_files(async |files| table.read_files(&files, options, &tasks))?;
         Ok((Rows::of(scan.with_files, &scan.schema)?, tasks.iter().map(FileScanTask::rows).sum()))
     }
-}
-
-fn commit_time(cx: &StatementContext<'_>, table: &dyn LakeTable, snapshot: i64) -> Option<i64> {
-    let history = async { table.as_of(&Version::Named(snapshot.to_string())).await?.history(1).await };
-    let found = cx.wait(history).ok()?.ok()?.pop()?;
-    (found.id == snapshot).then_some(found.timestamp_ms)
 }
