@@ -259,6 +259,17 @@ def test_older_checkpoint(name):
     assert "and the checkpoint only 1" in until(name, "failed")["problem"]
 
 
+def test_older_table_that_was_changed_since(name):
+    sync = BackedUpSync(name, "delta")
+    submit("sync", "stop", name)
+    sync.restore("_delta_log")
+    for number in range(3):
+        spark.sql(f"ALTER TABLE db.{name} SET TBLPROPERTIES (changed = {number})")
+
+    submit("sync", "start", name)
+    assert "older than its checkpoint" in until(name, "failed")["problem"]
+
+
 def test_older_table(name):
     sync = BackedUpSync(name, "delta")
     sync.restore("_delta_log")

@@ -12,27 +12,47 @@ use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::errors::invalid_stream;
 use firesteel_spark_tree::Condition;
 
-/// The file with the table's sequence number after the last batch, and the task's `copies` then.
+/// The file with the table's sequence number after the last batch, the task's `copies` then, and the id and the
+/// time of the table's newest commit.
 const SEQUENCE_NUMBER: &str = "sequence-number";
 
 pub fn record(cx: &StatementContext<'_>, table: &TableColumns, copies: u32) -> Result<(), Condition> {
-    let Some(number) = LakeSink::sequence_number(&fresh(cx), &table.table.name)? else { return Ok(()) };
-    table.directory.overwrite(SEQUENCE_NUMBER, format!("{number} {copies}").into_bytes())
+    let Some(lake) = LakeSink::table(&fresh(cx), &table.table.name)? else { return Ok(()) };
+    let mut text = format!("{} {copies}", lake.sequence_number());
+    if let Some(id) = lake.snapshot_id()
+        && let Some(time) = cx.wait(lake.commit_time(id))?
+    {
+        text += &format!(" {id} {time}");
+    }
+    table.directory.overwrite(SEQUENCE_NUMBER, text.into_bytes())
 }
 
-/// The recorded `copies`, if the table is older than the record.
-fn behind(cx: &StatementContext<'_>, table: &TableColumns) -> Result<Option<u32>, Condition> {
+/// The recorded `copies`, if the table lacks the recorded commit. Others may have committed since a restore, so
+/// a run that starts does not rely on the sequence number alone.
+fn behind(cx: &StatementContext<'_>, table: &TableColumns, is_start: bool) -> Result<Option<u32>, Condition> {
     let text = table.directory.text(SEQUENCE_NUMBER)?.unwrap_or_default();
-    let (number, copies) = text.split_once(' ').unwrap_or((&text, ""));
-    let Ok(recorded) = number.parse::<i64>() else { return Ok(None) };
+    let numbers = Vec::from_iter(text.split(' ').map_while(|number| number.parse::<i64>().ok()));
+    let Some(recorded) = numbers.first() else { return Ok(None) };
+    let Some(lake) = LakeSink::table(&fresh(cx), &table.table.name)? else { return Ok(None) };
 
-    let found = LakeSink::sequence_number(&fresh(cx), &table.table.name)?;
-    Ok(found.is_some_and(|found| found < recorded).then(|| copies.parse().unwrap_or(0)))
+    let is_behind = lake.sequence_number() < *recorded
+        || match numbers[..] {
+            [_, _, id, time] if is_start => match cx.wait(lake.commit_time(id))? {
+                Some(found) => found != time,
+                // The other writers of an existing table let its commits expire.
+                None if table.sync.into_existing => {
+                    cx.wait(lake.history(usize::MAX))??.last().is_none_or(|oldest| oldest.timestamp_ms < time)
+                }
+                None => true,
+            },
+            _ => false,
+        };
+    Ok(is_behind.then(|| numbers.get(1).and_then(|copies| (*copies).try_into().ok()).unwrap_or(0)))
 }
 
 /// The batch would overwrite the record, by which the next run knows what to do.
 pub fn check_before_batch(cx: &StatementContext<'_>, table: &TableColumns) -> Result<(), Condition> {
-    if behind(cx, table)?.is_none() {
+    if behind(cx, table, false)?.is_none() {
         return Ok(());
     }
 
@@ -47,7 +67,7 @@ pub fn check_at_start(
 ) -> Result<(), Condition> {
     for (index, table) in tables.iter().enumerate() {
         check_has_checkpoint(cx, &task.id, table)?;
-        let Some(copies) = behind(cx, table)? else { continue };
+        let Some(copies) = behind(cx, table, true)? else { continue };
 
         let may_copy = index > 0 || !table.sync.stops_on_loss || copies < task.copies;
         if !(table.is_of_database && may_copy) {
@@ -65,14 +85,15 @@ fn behind_error(table: &TableColumns) -> Condition {
         "ALTER SYNC … COPY AGAIN copies it anew".to_owned()
     } else {
         format!(
-            "restore a backup that was made while the sync was stopped, or delete {} to go on without them",
+            "restore a backup that was made while the sync was stopped, or delete {} to go on as it is",
             table.directory.below(SEQUENCE_NUMBER).address()
         )
     };
 
     let name = &table.sync.table;
-    let message =
-        format!("{name} is older than its checkpoint, and lacks rows that the sync has read; {way_out}");
+    let message = format!(
+        "{name} lacks the sync's last commit, so it may be older than its checkpoint and lack rows; {way_out}"
+    );
     invalid_stream("SYNC_TABLE_BEHIND_CHECKPOINT", message)
 }
 

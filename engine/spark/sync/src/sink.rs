@@ -198,8 +198,8 @@ impl TableSink {
         messages.define_view(cx, self.columns.layout())?;
         self.write(cx, id, &survey)?;
         self.note_truncation(&survey)?;
-        restores::record(cx, &self.columns, self.copies)?;
         self.upkeep.after_batch(cx, &self.columns.table);
+        restores::record(cx, &self.columns, self.copies)?;
         Ok(InputCounts { rows, ..survey.counts })
     }
 

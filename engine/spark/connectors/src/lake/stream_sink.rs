@@ -1,6 +1,7 @@
 //! Delta, Iceberg and Paimon tables. The query's id and the batch are the id of the write, so a table takes each batch once.
 
 use super::{find_by_path, lake_table};
+use firesteel_lake::LakeTable;
 use firesteel_sources::authorization::Privilege;
 use firesteel_spark_lakes::lake::{OpenTable, SparkFormat};
 use firesteel_spark_plans::Rows;
@@ -16,6 +17,7 @@ use firesteel_spark_settings::Direction;
 use firesteel_spark_tree::{Condition, Options};
 use firesteel_state::OutputMode;
 use firesteel_stream::Timeline;
+use std::sync::Arc;
 
 pub enum SinkTarget {
     /// The first batch creates the table, if there is none.
@@ -119,9 +121,11 @@ impl LakeSink {
         }
     }
 
-    /// `None` if there is no table.
-    pub fn sequence_number(cx: &StatementContext<'_>, name: &[String]) -> Result<Option<i64>, Condition> {
-        Ok(SinkTarget::Table(name.to_vec()).find(cx)?.map(|open| open.table.sequence_number()))
+    pub fn table(
+        cx: &StatementContext<'_>,
+        name: &[String],
+    ) -> Result<Option<Arc<dyn LakeTable>>, Condition> {
+        Ok(SinkTarget::Table(name.to_vec()).find(cx)?.map(|open| open.table))
     }
 
     /// `target` is called once the options are checked, and may create the table.
