@@ -408,3 +408,21 @@ def test_an_iceberg_table_can_forbid_evolution(tmp_path):
     source = "(SELECT 1 AS id, 2 AS other)"
     spark.sql(f"MERGE WITH SCHEMA EVOLUTION INTO fixed USING {source} ON false WHEN NOT MATCHED THEN INSERT *")
     assert spark.table("fixed").collect() == [(1,)]
+
+
+def test_paimons_write_id_outlasts_an_expiry_by_another_engine(tmp_path):
+    spark, path = first_session.newSession(), tmp_path / "t"
+
+    def write(**options):
+        spark.range(1).write.save(str(path), "paimon", "append", **options)
+        return spark.read.load(str(path), "paimon").count()
+
+    write(txnAppId="job", txnVersion=1)
+    write()
+    (path / "snapshot/snapshot-1").unlink()
+    assert write(txnAppId="job", txnVersion=1) == 2
+
+    (record,) = path.glob("_firesteel/writes/*/*")
+    record.rename(f"{record}.pending")
+    with pytest.raises(PySparkException, match="LAKE_WRITE_IN_DOUBT"):
+        write(txnAppId="job", txnVersion=1)

@@ -5,6 +5,7 @@ use crate::manifest::{self, DELETE};
 use crate::schema::{self, Schema};
 use crate::snapshot::Snapshot;
 use crate::table::PaimonTable;
+use crate::write_ids::PendingWrite;
 use firesteel_lake::avro::Value;
 use firesteel_lake::error::{damaged, invalid, storage};
 use firesteel_lake::{Attempt, LakeTable, PreparedCommit, Result, now_ms};
@@ -50,7 +51,25 @@ pub async fn commit(
     let create = async |(path, content): (String, Vec<u8>)| directory.io.create(&path, content).await;
     firesteel_lake::all(files.into_iter().map(|file| create(file).boxed()).collect()).await?;
     let json = serde_json::to_vec_pretty(&snapshot).map_err(storage)?;
-    let attempt = directory.io.try_create(&directory.numbered("snapshot", snapshot.id), json).await?;
+    let pending = match &commit.transaction.write_id {
+        Some(write_id) => Some(PendingWrite::begin(table, write_id, snapshot.id).await?),
+        None => None,
+    };
+
+    let attempt = publish(table, &snapshot, json).await?;
+    match (pending, &attempt) {
+        (Some(pending), Attempt::Committed) => {
+            // The snapshot says the same for as long as it stays.
+            let _ = pending.confirm(table).await;
+        }
+        (Some(pending), Attempt::Lost) => pending.cancel(table).await,
+        _ => {}
+    }
+    Ok(attempt)
+}
+
+async fn publish(table: &PaimonTable, snapshot: &Snapshot, json: Vec<u8>) -> Result<Attempt> {
+    let attempt = table.io().try_create(&table.directory.numbered("snapshot", snapshot.id), json).await?;
     if attempt != Attempt::Committed {
         return Ok(attempt);
     }
@@ -60,7 +79,7 @@ pub async fn commit(
         // By Paimon's defaults a snapshot stays for an hour.
         Err(_) if !is_configured(table.definition()) => {}
         _ => {
-            return Ok(confirm(table, &snapshot)
+            return Ok(confirm(table, snapshot)
                 .await
                 .unwrap_or_else(|error| Attempt::Unknown(error.message)));
         }

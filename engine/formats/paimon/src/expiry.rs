@@ -5,6 +5,7 @@ use crate::manifest;
 use crate::snapshot::Snapshot;
 use crate::table::PaimonTable;
 use crate::tags::Tag;
+use crate::write_ids::keep_write_version;
 use firesteel_lake::avro::Value;
 use firesteel_lake::error::{DAMAGED, damaged, invalid};
 use firesteel_lake::{Definition, LakeTable, Result, now_ms};
@@ -201,30 +202,6 @@ pub async fn was_committed(table: &PaimonTable, snapshot: &Snapshot) -> Result<b
         Some(is_continued) => Ok(is_continued),
         None => Ok(!table.io().exists(&table.directory.manifest(&snapshot.delta_manifest_list)).await?),
     }
-}
-
-/// It has an empty file for each version, so that a slow writer cannot put an older one in a newer one's place.
-fn write_id_folder(table: &PaimonTable, app_id: &str) -> String {
-    // A file's name has at most 255 bytes.
-    let names = Vec::from_iter(app_id.as_bytes().chunks(100).map(firesteel_common::hex));
-    format!("{}/_firesteel/writes/{}.versions", table.location(), names.join("/"))
-}
-
-/// The last version of a write id among the snapshots that have expired.
-pub async fn expired_write_version(table: &PaimonTable, app_id: &str) -> Result<Option<i64>> {
-    Ok(versions_in(table, &write_id_folder(table, app_id)).await?.pop_last())
-}
-
-async fn versions_in(table: &PaimonTable, folder: &str) -> Result<BTreeSet<i64>> {
-    Ok(table.io().children(folder).await?.iter().filter_map(|name| name.parse().ok()).collect())
-}
-
-async fn keep_write_version(table: &PaimonTable, app_id: &str, version: i64) -> Result<()> {
-    let folder = write_id_folder(table, app_id);
-    table.io().create(&format!("{folder}/{version}"), Vec::new()).await?;
-
-    let older = versions_in(table, &folder).await?.into_iter().filter(|older| *older < version);
-    table.io().delete(older.map(|older| format!("{folder}/{older}")).collect()).await
 }
 
 /// The files `tag/tag-NAME` or `consumer/consumer-NAME`, with their addresses.

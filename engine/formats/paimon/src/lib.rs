@@ -10,6 +10,7 @@ mod schema;
 mod snapshot;
 mod table;
 mod tags;
+mod write_ids;
 
 use async_trait::async_trait;
 use firesteel_lake::error::invalid;

@@ -1,8 +1,9 @@
 //! One version of a Paimon table.
 
-use crate::expiry::{Retention, expire, expired_write_version, was_committed};
+use crate::expiry::{Retention, expire, was_committed};
 use crate::schema::{self, Schema, SchemaFile};
 use crate::snapshot::{Directory, Snapshot};
+use crate::write_ids::expired_write_version;
 use crate::{Paimon, manifest};
 use async_trait::async_trait;
 use firesteel_lake::avro::Value;

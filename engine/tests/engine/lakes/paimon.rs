@@ -223,7 +223,9 @@ async fn a_snapshot_under_an_expired_id_expires_without_its_write_id() {
         for _ in 0..others {
             table.apply(&mut state, Change::Append(1)).await;
         }
-        for path in stalled.paths().await.iter().filter(|path| !before.contains(path)) {
+        // A writer that is overtaken does not confirm its write id.
+        let is_left = |path: &&String| !before.contains(path) && !path.contains("_firesteel/writes");
+        for path in stalled.paths().await.iter().filter(is_left) {
             table.put(path, stalled.get(path).await).await;
         }
 
