@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
+from pyspark.sql.functions import udf
 
 first_session = SparkSession.builder.getOrCreate()
 
@@ -138,3 +139,24 @@ def test_a_catalog_does_not_lie_in_an_unknown_scheme():
     spark.conf.set("spark.sql.catalog.lake.warehouse", "dbfs:/lake")
     with refused("no file system `dbfs:`"):
         spark.sql("CREATE TABLE lake.default.t (id INT)")
+
+
+def description_of(table):
+    details = dict(row[:2] for row in first_session.sql(f"DESCRIBE EXTENDED {table}").collect())
+    return Path(details["Location"].removeprefix("file:")).parent / f"_tables/{table}.json"
+
+
+@pytest.mark.parametrize("kind", ["parquet", "arrow"])
+def test_a_replacement_that_ends_before_its_description_is_stored(tmp_path, kind):
+    spark = first_session.newSession()
+    spark.sql(f"CREATE TABLE torn_{kind} USING {kind} AS SELECT 1 AS old")
+    description = description_of(f"torn_{kind}")
+
+    def copy_description(number):
+        (tmp_path / "announced").write_bytes(description.read_bytes())
+        return number
+
+    rows = spark.range(1).select(udf(copy_description, "long")("id").alias("new"))
+    rows.write.saveAsTable(f"torn_{kind}", kind, "overwrite")
+    description.write_bytes((tmp_path / "announced").read_bytes())
+    assert [row.asDict() for row in spark.newSession().table(f"torn_{kind}").collect()] == [{"new": 0}]

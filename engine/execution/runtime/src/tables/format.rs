@@ -89,6 +89,7 @@ pub(super) struct FileWrite<'a> {
 
 impl FileWrite<'_> {
     pub async fn plan(mut self, mode: &SaveMode, state: &SessionState) -> Result<WritePlan> {
+        let tag = self.options.remove(firesteel_sources::replacement::FILE_TAG);
         let layout = self.layout(mode, state)?;
         let (store, path) = (self.location.object_store(), self.location.prefix().clone());
         let target = firesteel_sources::files::error::address(&store, &path);
@@ -122,7 +123,7 @@ impl FileWrite<'_> {
         let spread = if is_one_task { Spread::One } else { Spread::Rebalanced(partition_columns.collect()) };
         Ok(WritePlan {
             schema: Arc::clone(self.schema),
-            writer: Arc::new(SinkWriter { file_type: self.file_type, options: self.options, layout }),
+            writer: Arc::new(SinkWriter { file_type: self.file_type, options: self.options, layout, tag }),
             commit,
             arrangement: Arrangement { spread, ..Arrangement::default() },
         })

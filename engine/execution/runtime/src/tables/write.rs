@@ -90,6 +90,8 @@ pub struct SinkWriter {
     pub file_type: FileType,
     pub options: BTreeMap<String, String>,
     pub layout: Layout,
+    /// See [`firesteel_sources::replacement`].
+    pub tag: Option<String>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -135,6 +137,7 @@ impl DataWriter for SinkWriter {
         let format = self.file_type.format(&state, &self.options)?;
         let extension = extension(format.as_ref());
         let stem = format!("part-{:05}-{}", attempt.partition, attempt.run.id);
+        let stem = self.tag.iter().fold(stem, |stem, tag| format!("{stem}-{tag}"));
         let store = match &self.layout {
             Layout::SingleFile { store, .. } => ObjectStoreUrl::parse(store)?,
             _ => attempt.staging()?.0,

@@ -184,7 +184,7 @@ fn write_and_store(
     if let Some(old) = old.and_then(Table::metadata)
         && new.replace
         && name.catalog.metastore().is_none()
-        && firesteel_spark_files::is_built_in(&format)
+        && (firesteel_spark_files::is_built_in(&format) || format.eq_ignore_ascii_case("arrow"))
     {
         cx.in_catalog(announce(name.catalog.as_ref(), old, &table))?;
         options.insert(FILE_TAG.to_owned(), file_tag(&table));
