@@ -1,5 +1,6 @@
 """Statements that Spark lets go wrong or answers otherwise, so that it cannot be their judge."""
 
+import re
 from pathlib import Path
 
 import pytest
@@ -160,3 +161,18 @@ def test_a_replacement_that_ends_before_its_description_is_stored(tmp_path, kind
     rows.write.saveAsTable(f"torn_{kind}", kind, "overwrite")
     description.write_bytes((tmp_path / "announced").read_bytes())
     assert [row.asDict() for row in spark.newSession().table(f"torn_{kind}").collect()] == [{"new": 0}]
+
+
+@pytest.mark.parametrize(("mode", "days"), [("dynamic", [1, 2]), ("static", [2])])
+def test_an_overwrite_of_a_table_of_release_0_3_needs_its_mode(mode, days):
+    spark = first_session.newSession()
+    spark.sql(f"CREATE TABLE old_{mode} USING parquet PARTITIONED BY (day) AS SELECT 1 AS id, 1 AS day")
+    description = description_of(f"old_{mode}")
+    description.write_text(re.sub(r'("created": *)\d+', r"\g<1>1798500000000000", description.read_text()))
+
+    spark.sql(f"INSERT OVERWRITE old_{mode} PARTITION (day = 1) SELECT 1")
+    with refused("AMBIGUOUS_OVERWRITE"):
+        spark.sql(f"INSERT OVERWRITE old_{mode} SELECT 2, 2")
+    spark.conf.set("spark.sql.sources.partitionOverwriteMode", mode)
+    spark.sql(f"INSERT OVERWRITE old_{mode} SELECT 2, 2")
+    assert sorted(row.day for row in spark.table(f"old_{mode}").collect()) == days

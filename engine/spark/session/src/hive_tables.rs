@@ -2,6 +2,7 @@
 
 use crate::StatementContext;
 use crate::catalog::Table;
+use crate::connector::OVERWRITE_MODE;
 use firesteel_common::hadoop::bare_name;
 use firesteel_sources::catalog::{TableKind, TableMetadata};
 use firesteel_sources::warehouse::says_external;
@@ -98,6 +99,35 @@ fn is_serde_property(key: &str) -> bool {
 }
 
 impl StatementContext<'_> {
+    /// Before an overwrite of all partitions. Release 0.3 did not record `STORED AS`, which keeps those without
+    /// new rows.
+    pub(crate) fn check_not_of_unknown_kind(
+        &self,
+        table: &Table,
+        options: &Options,
+    ) -> Result<(), Condition> {
+        const RELEASE_0_4_MICROS: i64 = 1_798_934_400_000_000;
+        const SETTING: &str = "spark.sql.sources.partitionOverwriteMode";
+
+        let Some((metadata, files)) = table.metadata().zip(table.files()) else { return Ok(()) };
+        let is_unknown = table.stored_name()?.catalog.warehouse().is_some()
+            && ["parquet", "orc", "avro", TEXT].contains(&files.format.to_lowercase().as_str())
+            && metadata.created.is_some_and(|created| created < RELEASE_0_4_MICROS);
+        let is_chosen = [options, &files.options].iter().any(|options| options.contains_key(OVERWRITE_MODE))
+            || self.functions.conf.all().contains_key(SETTING);
+        if !is_unknown || is_chosen {
+            return Ok(());
+        }
+
+        let message = format!(
+            "release 0.3 has created {}, and has not recorded whether it is STORED AS, in which case Spark keeps \
+             the partitions that get no rows. Set {SETTING} to dynamic to keep them or to static to delete \
+             them, or create the table again",
+            table.name
+        );
+        Err(Condition::new("AMBIGUOUS_OVERWRITE", "42000", message))
+    }
+
     /// Hadoop has an old and a new name for most settings.
     fn hadoop_setting(&self, names: &[&str]) -> Option<String> {
         let mut settings = self.functions.conf.all().iter();

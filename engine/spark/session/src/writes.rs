@@ -164,7 +164,12 @@ impl StatementContext<'_> {
             static_partition.extend(value.map(|value| (column.name.clone(), value)));
         }
 
+        let is_by_partition_in_hive = matches!(kind, InsertKind::Sql | InsertKind::InsertInto)
+            && static_partition.len() < entry.partition_by().len();
         let mode = self.insert_mode(connector, &entry, &write, kind)?;
+        if is_by_partition_in_hive && mode == WriteMode::Overwrite {
+            self.check_not_of_unknown_kind(&entry, &write.options)?;
+        }
         let columns =
             if target.by_name { ColumnMatch::ByName } else { ColumnMatch::ByPosition(target.columns) };
 
