@@ -176,3 +176,13 @@ def test_an_overwrite_of_a_table_of_release_0_3_needs_its_mode(mode, days):
     spark.conf.set("spark.sql.sources.partitionOverwriteMode", mode)
     spark.sql(f"INSERT OVERWRITE old_{mode} SELECT 2, 2")
     assert sorted(row.day for row in spark.table(f"old_{mode}").collect()) == days
+
+
+def test_keys_that_would_protect_rows_of_a_database_are_not_ignored(tmp_path):
+    url, rows = f"jdbc:sqlite:{tmp_path}/db", first_session.range(3)
+    rows.write.jdbc(url, "t")
+    with refused("replaceWhere"):
+        rows.limit(1).write.option("replaceWhere", "id = 0").jdbc(url, "t", "overwrite")
+    with refused("secure_delete"):
+        rows.limit(1).write.jdbc(f"{url}?secure_delete=true", "t", "overwrite")
+    assert first_session.read.jdbc(url, "t").count() == 3

@@ -13,7 +13,7 @@ use firesteel_spark_session::catalog::{Names, Table};
 use firesteel_spark_session::connector::unsupported_operation;
 use firesteel_spark_session::connector::{ColumnMatch, WriteMode, WriteRequest};
 use firesteel_spark_session::{Query, StatementContext};
-use firesteel_spark_settings::Direction;
+use firesteel_spark_settings::{Direction, check_no_lake_options};
 use firesteel_spark_tree::{Condition, DataType, Field, Options, SaveMode};
 use std::sync::Arc;
 
@@ -111,6 +111,10 @@ fn write_rows(
     mode: Mode,
     partition_by: &[String],
 ) -> Result<Published, Condition> {
+    // With these, an overwrite is meant to keep most rows.
+    let narrowing = given.clone().into_iter().filter(|(name, _)| name.starts_with("replace"));
+    check_no_lake_options("jdbc", &narrowing.collect())?;
+
     if let Some(options) = through_driver::parse(cx, given)? {
         return through_driver::write(cx, input, fields, options, &mode).map(|()| Published::default());
     }
