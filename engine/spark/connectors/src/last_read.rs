@@ -81,8 +81,8 @@ impl LastRead {
         }
 
         let message = format!(
-            "the commit {version} of {}, which the query has read last, has been cleaned up, so a restore from a \
-             backup would go unnoticed; if there was none, delete {}",
+            "the commit {version} of {}, which the query has read last, has been cleaned up, so a restore \
+             from a backup would go unnoticed; if there was none, delete {}",
             self.table,
             self.directory.below(FILE).address()
         );

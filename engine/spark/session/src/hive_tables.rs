@@ -99,8 +99,8 @@ fn is_serde_property(key: &str) -> bool {
 }
 
 impl StatementContext<'_> {
-    /// Before an overwrite of all partitions. Release 0.3 did not record `STORED AS`, which keeps those without
-    /// new rows.
+    /// Before an overwrite of all partitions. Release 0.3 did not record `STORED AS`, which keeps those
+    /// without new rows.
     pub(crate) fn check_not_of_unknown_kind(
         &self,
         table: &Table,
@@ -120,9 +120,9 @@ impl StatementContext<'_> {
         }
 
         let message = format!(
-            "release 0.3 has created {}, and has not recorded whether it is STORED AS, in which case Spark keeps \
-             the partitions that get no rows. Set {SETTING} to dynamic to keep them or to static to delete \
-             them, or create the table again",
+            "release 0.3 has created {}, and has not recorded whether it is STORED AS, in which case Spark \
+             keeps the partitions that get no rows. Set {SETTING} to dynamic to keep them or to static to \
+             delete them, or create the table again",
             table.name
         );
         Err(Condition::new("AMBIGUOUS_OVERWRITE", "42000", message))

@@ -314,8 +314,9 @@ impl TableColumns {
         match hint {
             Hint::AmbiguousKey => {
                 let why = format!(
-                    "the key {name} of {table} is {data_type}, and its source has texts with leading zeros or \
-                     the like, so 007 and 7 would be one row; ALTER SYNC … ({name} STRING) keeps them apart"
+                    "the key {name} of {table} is {data_type}, and its source has texts with leading zeros \
+                     or the like, so 007 and 7 would be one row; ALTER SYNC … ({name} STRING) keeps them \
+                     apart"
                 );
                 self.fail_once(&format!("key {name}"), &why)
             }
@@ -326,8 +327,8 @@ impl TableColumns {
                     return Ok(());
                 };
                 let why = format!(
-                    "{name} of {table} is read in {fixed}, as its first values were, and now has one that looks \
-                     like {found}; if its precision has changed, let Debezium send schemas"
+                    "{name} of {table} is read in {fixed}, as its first values were, and now has one that \
+                     looks like {found}; if its precision has changed, let Debezium send schemas"
                 );
                 self.fail_once(&format!("unit {name} {found}"), &why)
             }

@@ -230,8 +230,9 @@ impl ChangeBatch<'_> {
         let keys = self.key_list("");
         format!(
             "SELECT 1 FROM (SELECT {keys}, __partition__, __position__ IS NULL AND __op__ IN ('c', 'u', 'd') \
-             FROM ({}) UNION ALL SELECT {keys}, __partition__, false FROM {}) a ({keys}, __partition__, __unsure__) \
-             GROUP BY {keys} HAVING min(__partition__) < max(__partition__) AND bool_or(__unsure__) LIMIT 1",
+             FROM ({}) UNION ALL SELECT {keys}, __partition__, false FROM {}) a ({keys}, __partition__, \
+             __unsure__) GROUP BY {keys} HAVING min(__partition__) < max(__partition__) AND \
+             bool_or(__unsure__) LIMIT 1",
             self.changes(),
             self.table
         )

@@ -141,8 +141,8 @@ pub fn generated_columns<'a>(
     let is_wanted = |name: &&String| sync.except.iter().all(|path| path.0[0] != **name);
     table.generated.iter().filter(is_wanted).map(|name| {
         let why = format!(
-            "PostgreSQL does not replicate the generated column {name} of {}; name it in EXCEPT, and compute it \
-             in a view of the lake table",
+            "PostgreSQL does not replicate the generated column {name} of {}; name it in EXCEPT, and compute \
+             it in a view of the lake table",
             table.name
         );
         (name, why)

@@ -12,8 +12,8 @@ use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::errors::invalid_stream;
 use firesteel_spark_tree::Condition;
 
-/// The file with the table's sequence number after the last batch, the task's `copies` then, and the id and the
-/// time of the table's newest commit.
+/// The file with the table's sequence number after the last batch, the task's `copies` then, and the id and
+/// the time of the table's newest commit.
 const SEQUENCE_NUMBER: &str = "sequence-number";
 
 pub fn record(cx: &StatementContext<'_>, table: &TableColumns, copies: u32) -> Result<(), Condition> {
@@ -27,8 +27,8 @@ pub fn record(cx: &StatementContext<'_>, table: &TableColumns, copies: u32) -> R
     table.directory.overwrite(SEQUENCE_NUMBER, text.into_bytes())
 }
 
-/// The recorded `copies`, if the table lacks the recorded commit. Others may have committed since a restore, so
-/// a run that starts does not rely on the sequence number alone.
+/// The recorded `copies`, if the table lacks the recorded commit. Others may have committed since a restore,
+/// so a run that starts does not rely on the sequence number alone.
 fn behind(cx: &StatementContext<'_>, table: &TableColumns, is_start: bool) -> Result<Option<u32>, Condition> {
     let text = table.directory.text(SEQUENCE_NUMBER)?.unwrap_or_default();
     let numbers = Vec::from_iter(text.split(' ').map_while(|number| number.parse::<i64>().ok()));

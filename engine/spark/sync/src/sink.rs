@@ -316,8 +316,8 @@ impl TableSink {
         }
 
         let why = format!(
-            "a key of {} has changes in two partitions, and without a position in the database's log only the \
-             messages' timestamps order them; check that the producers' clocks agree",
+            "a key of {} has changes in two partitions, and without a position in the database's log only \
+             the messages' timestamps order them; check that the producers' clocks agree",
             sync.table
         );
         self.columns.fail_once("order", &why)
@@ -340,8 +340,8 @@ impl TableSink {
 
         let repair = if *is_of_database { ", and ALTER SYNC … COPY AGAIN fills them in" } else { "" };
         let why = format!(
-            "rows that are new to {} or have a new key lack long values that no event has, such as of {column}, \
-             which would be NULL; REPLICA IDENTITY FULL prevents that{repair}",
+            "rows that are new to {} or have a new key lack long values that no event has, such as of \
+             {column}, which would be NULL; REPLICA IDENTITY FULL prevents that{repair}",
             sync.table
         );
         self.columns.fail_once(&format!("values {id}"), &why)

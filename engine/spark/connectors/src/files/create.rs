@@ -43,7 +43,8 @@ pub fn declare(cx: &StatementContext<'_>, new: TableDefinition) -> Result<(), Co
         table.properties.insert(PARTITION_LIST.to_owned(), String::new());
         if cx.has_directory(table.files().map_or("", |files| &files.location))? {
             cx.engine.notify(format!(
-                "as in Spark, {0} has no partition until MSCK REPAIR TABLE {0}, ADD PARTITION or a write adds it",
+                "as in Spark, {0} has no partition until MSCK REPAIR TABLE {0}, ADD PARTITION or a write \
+                 adds it",
                 table.name
             ));
         }

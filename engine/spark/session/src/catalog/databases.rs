@@ -185,7 +185,8 @@ fn check_cascade(catalog: &str, namespace: &str, tables: &[Arc<Table>]) -> Resul
     }
 
     let message = format!(
-        "{catalog}.{namespace} has tables, and an Iceberg catalog drops none by CASCADE; drop each of them first"
+        "{catalog}.{namespace} has tables, and an Iceberg catalog drops none by CASCADE; drop each of them \
+         first"
     );
     Err(Condition::new("SCHEMA_NOT_EMPTY", "2BP01", message).with("schemaName", format!("`{namespace}`")))
 }
