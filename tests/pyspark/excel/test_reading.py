@@ -5,6 +5,7 @@ from decimal import Decimal
 from pathlib import Path
 
 import pytest
+import xlsxwriter
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 from pyspark.sql import functions as F
@@ -60,7 +61,8 @@ def test_every_kind_of_file_gives_the_same_rows(home):
         )
         texts = ("1", "007", "1234.56", "TRUE", "2024-02-29", "2024-01-05 10:11:12", "10:11:00", str(2**40))
         assert tuple(read(path, sheetName=1).filter("id = '1'").first()) == texts
-        has(read(path), "n string", ("x",))
+        has(read(path, sheet="Notes"), "n string", ("x",))
+        fails(lambda path=path: read(path), "sheet Notes", "looks like a cover")
         fails(lambda path=path: read(path, sheet="Sale"), "has no sheet Sale", "Notes, Sales")
     has(typed(xlsb(home / "kinds.xlsb", [["id", "name"], [1, "é"]])), "id int, name string", (1, "é"))
     has(typed(xlsx(home / "misnamed.xls", date_1904=True, S=[["d"], [DAY]])), "d timestamp", (MIDNIGHT,))
@@ -76,7 +78,8 @@ def test_a_range_chooses_the_cells(home):
     has(typed(path, range="C5", header=False), "_c0 int, _c1 int", (2, 3), (5, 6), (7, None))
     has(typed(path, range="D:D"), "x int", (3,), (6,))
     has(typed(path, range="D3:D7", keepUndefinedRows=True), "x int", (None,), (3,), (None,), (6,))
-    assert read(path, range="A1").columns == ["Sales 2024", "_c1", "_c2", "_c3"]
+    fails(lambda: read(path, range="A1"), "looks like totals")
+    assert read(path, range="A1:D8").columns == ["Sales 2024", "_c1", "_c2", "_c3"]
     fails(lambda: read(path, range="Z1"), "no cell to read")
     for text in ("C3:B1", "A0", "Table1[#All]", "Tax", "é1", "A99999999999"):
         fails(lambda text=text: read(path, range=text), "is no range of cells")
@@ -102,6 +105,43 @@ def test_formulas_give_their_results(home):
     path = xlsx(home / "uncomputed.xlsx", S=[["a", "b"], [1, Formula("=A2", "")]])
     fails(read(path).collect, "no result for the formula in B2")
     has(typed(path).select("a"), "a int", (1,))
+
+
+def test_formulas_that_were_never_computed_are_refused(home):
+    with xlsxwriter.Workbook(path := str(home / "zeros.xlsx")) as book:
+        sheet = book.add_worksheet()
+        sheet.write_row("A1", ["n", "next", "known"])
+        sheet.write_row("A2", [0, "=A2+1"])
+        sheet.write_formula("C2", "=A2+2", None, 2)
+    for frame in [typed(path), read(path, "n int, next int, known int")]:
+        fails(frame.collect, "no result for the formula in B2")
+        has(frame.select("n", "known"), "n int, known int", (0, 2))
+
+
+def test_a_row_of_totals_is_refused_until_a_range_decides(home):
+    table = [["shop", "n"], ["a", 1], ["b", 2]]
+    has(typed(xlsx(home / "chance.xlsx", S=[*table, ["c", 3]])), "shop string, n int", ("a", 1), ("b", 2), ("c", 3))
+    for below in [[["Total", 3]], [["c", 4], [None, 7], ["Source: us"]]]:
+        path = xlsx(home / "totals.xlsx", S=[*table, *below])
+        fails(lambda path=path: typed(path), "looks like totals", "range: A1:B")
+        fails(read(path, "shop string, n int").collect, "looks like totals")
+        has(typed(path, range="A1:B3"), "shop string, n int", ("a", 1), ("b", 2))
+
+
+def test_a_cover_sheet_is_refused_until_a_sheet_is_chosen(home):
+    table, cover = [["shop", "n", "m"], ["a", 1, 2]], [["Sales report"], ["Made by Ana"], ["Confidential"]]
+    has(typed(xlsx(home / "notes.xlsx", Data=table, Notes=cover, Empty=[])), "shop string, n int, m int", ("a", 1, 2))
+    path = xlsx(home / "cover.xlsx", Cover=cover, Data=table)
+    fails(lambda: typed(path), "looks like a cover", "option sheet: Data")
+    fails(read(path, "shop string").collect, "looks like a cover")
+    has(typed(path, sheet="Data"), "shop string, n int, m int", ("a", 1, 2))
+
+
+def test_a_code_keeps_the_zeros_of_its_format(home):
+    with xlsxwriter.Workbook(path := str(home / "codes.xlsx")) as book:
+        book.add_worksheet().write_column("A1", ["zip", 80331, 1067], book.add_format({"num_format": "00000"}))
+    has(typed(path), "zip string", ("80331",), ("01067",))
+    has(read(path, "zip int"), "zip int", (80331,), (1067,))
 
 
 def test_a_schema_converts_what_fits(home):

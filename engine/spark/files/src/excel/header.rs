@@ -48,6 +48,9 @@ impl Header {
             }
         }
         let first_cell = sheet.cells.partition_point(|cell| cell.row < first_row);
+        if options.range.last.row.is_none() {
+            super::surroundings::refuse_totals(sheet, first_cell)?;
+        }
         Ok(Self { names: distinct(titles, options), first_column, first_row, first_cell })
     }
 

@@ -7,6 +7,7 @@ mod notices;
 mod options;
 mod read;
 mod sheet;
+mod surroundings;
 mod value;
 mod workbook;
 

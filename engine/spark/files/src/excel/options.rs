@@ -3,7 +3,7 @@
 use super::address::{self, CellRange};
 use crate::Files;
 use crate::options::{self, Mode, either, flag, invalid};
-use crate::patterns::Patterns;
+use crate::patterns::{self, Patterns};
 use firesteel_sources::files::ignored::IgnoredFiles;
 use firesteel_spark_tree::{Condition, Options};
 use serde::{Deserialize, Serialize};
@@ -127,7 +127,7 @@ impl ExcelReadOptions {
             trims_end: flag(options, "ignoretrailingwhitespace", false)?,
             mode: Mode::of(options),
             corrupt: options::corrupt_column(options, files),
-            patterns: Patterns::of(options, files, None)?,
+            patterns: patterns::given(options, files)?,
             case_sensitive: files.session.case_sensitive,
             ignored: options::ignored_files(options, files)?,
         })

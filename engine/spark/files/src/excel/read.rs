@@ -5,7 +5,6 @@ use super::header::Header;
 use super::options::ExcelReadOptions;
 use super::sheet::Sheet;
 use super::value::Value;
-use crate::columns::Column;
 use crate::options::raised;
 use crate::patterns::Clock;
 use crate::rows::Rows;
@@ -13,6 +12,7 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use datafusion::error::Result;
 use firesteel_sources::files::source::FileSplit;
+use firesteel_spark_functions::formats::columns::Column;
 use firesteel_spark_functions::formats::numbers;
 use firesteel_spark_functions::time::DAY;
 use firesteel_spark_tree::Condition;
@@ -148,7 +148,7 @@ fn add(column: &mut Column, value: Value<&str>, options: &ExcelReadOptions, cloc
         }
         (Column::Decimal { values, precision, scale }, _) => {
             let decimal = match value {
-                Value::Number(_) => numbers::decimal(&text()),
+                Value::Number(_) => numbers::Decimal::read(&text()),
                 Value::Text(text) => options.patterns.locale.decimal(text),
                 _ => None,
             };

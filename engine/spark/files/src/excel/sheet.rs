@@ -4,7 +4,6 @@ use super::address::cell_name;
 use super::refusal;
 use super::value::Value;
 use datafusion::error::{DataFusionError, Result};
-use std::collections::BTreeMap;
 
 /// With these, a sheet takes half of a small executor's memory at most.
 pub const CELLS_MAX: usize = 10_000_000;
@@ -26,23 +25,11 @@ pub struct Sheet {
     texts: String,
     /// The other sheets, if this one is read only because it is the first.
     pub passed_over: Vec<String>,
-    /// By column, the first number that its format pads with zeros: its row, and what is displayed.
-    pub padded: BTreeMap<u32, (u32, String)>,
-    /// The row and column of the first formula, if all formulas have the result 0.
-    pub zero_formula: Option<(u32, u32)>,
 }
 
 impl Sheet {
     pub fn new(file: String, name: String) -> Self {
-        Self {
-            file,
-            name,
-            cells: Vec::new(),
-            texts: String::new(),
-            passed_over: Vec::new(),
-            padded: BTreeMap::new(),
-            zero_formula: None,
-        }
+        Self { file, name, cells: Vec::new(), texts: String::new(), passed_over: Vec::new() }
     }
 
     pub fn add(&mut self, row: u32, column: u32, value: Value<&str>) -> Result<()> {

@@ -1,12 +1,15 @@
 //! From the bytes of an xlsx, xlsb, xls or ods file to one sheet's cells.
 
+use super::address::CellRange;
 use super::options::ExcelReadOptions;
 use super::refusal;
 use super::sheet::{CELLS_MAX, Sheet};
+use super::surroundings::Extent;
 use super::value::Value;
 use bytes::Bytes;
 use calamine::{
-    Data, DataRef, Ods, OdsError, Reader, SheetType, Sheets, Xls, XlsError, XlsOptions, Xlsb, Xlsx, XlsxError,
+    Data, DataRef, Ods, OdsError, Reader, SheetType, SheetVisible, Sheets, Xls, XlsError, XlsOptions, Xlsb,
+    Xlsx, XlsxError,
 };
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::object_store::ObjectStoreUrl;
@@ -14,8 +17,9 @@ use datafusion::object_store::ObjectMeta;
 use firesteel_sources::files::error::{FileError, address};
 use firesteel_spark_functions::time::parse;
 use firesteel_spark_tree::Condition;
+use std::collections::HashMap;
 use std::fmt::Display;
-use std::io::Cursor;
+use std::io::{Cursor, Read};
 
 /// A workbook is read as a whole.
 const FILE_MIB_MAX: u64 = 64;
@@ -34,17 +38,69 @@ pub fn check_size(store: &ObjectStoreUrl, file: &ObjectMeta) -> Result<(), Condi
 }
 
 pub fn load(bytes: Bytes, file: String, options: &ExcelReadOptions) -> Result<Sheet> {
-    let mut workbook = open(bytes, &file)?;
+    let mut workbook = open(bytes.clone(), &file)?;
     let name = sheet_name(&workbook, &file, options.sheet.as_deref())?;
-    let mut sheet = Sheet::new(file.clone(), name.clone());
+    let awaits_computing = matches!(workbook, Sheets::Xlsx(_)) && awaits_computing(bytes);
+    let mut sheet = cells(&mut workbook, &file, &name, options, awaits_computing)?;
+    if options.sheet.is_some() {
+        return Ok(sheet);
+    }
+
+    let others = workbook.sheets_metadata().iter().filter(|other| other.name != name);
+    let others =
+        others.filter(|other| other.typ == SheetType::WorkSheet && other.visible == SheetVisible::Visible);
+    sheet.passed_over = others.map(|other| other.name.clone()).collect();
+
+    let own = Extent::of(&sheet);
+    let is_open = own.may_be_cover() && options.range == CellRange::default();
+    for other in sheet.passed_over.iter().filter(|_| is_open) {
+        if own.is_cover_of(Extent::of(&cells(&mut workbook, &file, other, options, false)?)) {
+            return Err(sheet.refusal(&format!(
+                "it looks like a cover, and {other} has a table. Say which one to read with the option sheet: \
+                 {other}, or {name} if it is this one"
+            )));
+        }
+    }
+    Ok(sheet)
+}
+
+/// A library that computes no formulas stores 0 for them, and asks the next program to compute them all.
+fn awaits_computing(xlsx: Bytes) -> bool {
+    let description = || {
+        let (mut archive, mut text) = (zip::ZipArchive::new(Cursor::new(xlsx)).ok()?, String::new());
+        archive.by_name("xl/workbook.xml").ok()?.take(FILE_MIB_MAX << 20).read_to_string(&mut text).ok()?;
+        Some(text)
+    };
+    let is_on = |rest: &str| rest.trim_start_matches(['=', ' ', '"', '\'']).starts_with(['1', 't']);
+    description().is_some_and(|text| text.split_once("fullCalcOnLoad").is_some_and(|(_, rest)| is_on(rest)))
+}
+
+fn cells(
+    workbook: &mut Workbook,
+    file: &str,
+    name: &str,
+    options: &ExcelReadOptions,
+    awaits_computing: bool,
+) -> Result<Sheet> {
+    let padded = match workbook {
+        Sheets::Xlsx(book) => padded_numbers(book, name, options).map_err(|error| damaged(file, error))?,
+        _ => HashMap::new(),
+    };
+
+    let mut sheet = Sheet::new(file.to_owned(), name.to_owned());
     let mut add = |(row, column): (u32, u32), data: &DataRef<'_>, is_formula: bool| {
         if !options.range.contains(row, column) {
             return Ok(());
         }
-        let error;
+        let shown;
         let value = match data {
             DataRef::Empty if is_formula => Value::Uncomputed,
             DataRef::Empty => return Ok(()),
+            DataRef::Int(0) | DataRef::Float(0.0) if is_formula && awaits_computing => Value::Uncomputed,
+            DataRef::Float(number) if let Some(width) = padded.get(&(row, column)) => {
+                shown = format!("{number:0width$}", width = usize::from(*width));
+                Value::Text(shown.as_str())
+            }
             DataRef::Int(number) => Value::Number(*number as f64),
             DataRef::Float(number) => Value::Number(*number),
             DataRef::Bool(truth) => Value::Boolean(*truth),
@@ -57,61 +113,47 @@ pub fn load(bytes: Bytes, file: String, options: &ExcelReadOptions) -> Result<Sh
             },
             DataRef::DurationIso(text) => Value::of_iso_duration(text).unwrap_or(Value::Text(text.as_str())),
             DataRef::Error(kind) => {
-                error = kind.to_string();
-                Value::Error(error.as_str())
+                shown = kind.to_string();
+                Value::Error(shown.as_str())
             }
         };
         if value == Value::Text("") && options.empty_is_null { Ok(()) } else { sheet.add(row, column, value) }
     };
-    let mut first_formula = None;
-    let mut has_computed_formula = false;
     // Where it can, cell by cell: a range has room for all between its corners.
-    match &mut workbook {
+    match workbook {
         Sheets::Xlsx(book) => {
-            let mut cells = book.worksheet_cells_reader(&name).map_err(|error| damaged(&file, error))?;
+            let mut cells = book.worksheet_cells_reader(name).map_err(|error| damaged(file, error))?;
             while let Some(cell) =
-                cells.next_cell_with_formula_metadata().map_err(|error| damaged(&file, error))?
+                cells.next_cell_with_formula_metadata().map_err(|error| damaged(file, error))?
             {
-                if cell.formula.is_some() {
-                    let (row, column) = cell.pos;
-                    first_formula = first_formula.or(options.range.contains(row, column).then_some(cell.pos));
-                    has_computed_formula |= !matches!(cell.value, DataRef::Int(0) | DataRef::Float(0.0));
-                }
                 add(cell.pos, &cell.value, cell.formula.is_some())?;
             }
         }
         Sheets::Xlsb(book) => {
-            let mut cells = book.worksheet_cells_reader(&name).map_err(|error| damaged(&file, error))?;
-            while let Some(cell) = cells.next_cell().map_err(|error| damaged(&file, error))? {
+            let mut cells = book.worksheet_cells_reader(name).map_err(|error| damaged(file, error))?;
+            while let Some(cell) = cells.next_cell().map_err(|error| damaged(file, error))? {
                 add(cell.get_position(), cell.get_value(), false)?;
             }
         }
         book => {
-            let range = book.worksheet_range(&name).map_err(|error| damaged(&file, error))?;
+            let range = book.worksheet_range(name).map_err(|error| damaged(file, error))?;
             let (top, left) = range.start().unwrap_or_default();
             for (row, column, data) in range.used_cells() {
                 add((top + row as u32, left + column as u32), &borrowed(data), false)?;
             }
         }
     }
-
-    sheet.zero_formula = first_formula.filter(|_| !has_computed_formula);
-    if options.sheet.is_none() {
-        sheet.passed_over = workbook.sheet_names().into_iter().filter(|other| *other != name).collect();
-    }
-    if let Sheets::Xlsx(book) = &mut workbook {
-        find_padded(book, &name, options, &mut sheet).map_err(|error| damaged(&file, error))?;
-    }
     Ok(sheet.sorted())
 }
 
-/// A second pass, and only if a format such as `00000` exists: the library tells a cell's formula or its style.
-fn find_padded(
+/// The numbers that a format such as `00000` shows with leading zeros, by their cells, with its width. They are codes.
+/// It takes a pass of its own, and only if there is such a format: the library tells a cell's formula or its style.
+fn padded_numbers(
     book: &mut Xlsx<Cursor<Bytes>>,
     name: &str,
     options: &ExcelReadOptions,
-    sheet: &mut Sheet,
-) -> Result<(), XlsxError> {
+) -> Result<HashMap<(u32, u32), u8>, XlsxError> {
+    let mut padded = HashMap::new();
     let mut cells = book.worksheet_cells_reader(name)?;
     let codes = cells
         .styles()
@@ -120,19 +162,21 @@ fn find_padded(
     let widths: Vec<usize> =
         codes.map(|code| if code.bytes().all(|byte| byte == b'0') { code.len() } else { 0 }).collect();
     if widths.iter().all(|width| *width < 2) {
-        return Ok(());
+        return Ok(padded);
     }
 
     while let Some((cell, style)) = cells.next_cell_with_style_id()? {
         let (row, column) = cell.get_position();
         if let (DataRef::Float(number), Some(width)) = (cell.get_value(), widths.get(style))
+            && number.fract() == 0.0
             && number.to_string().len() < *width
+            && padded.len() < CELLS_MAX
             && options.range.contains(row, column)
         {
-            sheet.padded.entry(column).or_insert_with(|| (row, format!("{number:0width$.0}")));
+            padded.insert((row, column), u8::try_from(*width).unwrap_or(u8::MAX));
         }
     }
-    Ok(())
+    Ok(padded)
 }
 
 /// By its content: the endings of exported files are often wrong.
