@@ -209,10 +209,6 @@ def test_settings_of_an_embedded_metastore(spark, key, value):
     assert rows(spark, "FROM of_a_fixture") == [(1,)]
 
 
-def test_avro_without_a_schema(spark):
-    assert rows(spark, "SELECT hex(to_avro(1))") == [("02",)]
-
-
 def test_a_default_file_system_leaves_local_tables_alone(spark):
     spark.conf.set("fs.defaultFS", "hdfs://127.0.0.1:1")
     for kind in ["parquet", "delta"]:

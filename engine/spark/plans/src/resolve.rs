@@ -143,6 +143,8 @@ pub(crate) struct Resolver<'a> {
     streams: Vec<Option<Stream>>,
     /// For the same relations: [`Scope::filtered`].
     filtered: Vec<Vec<String>>,
+    /// The ids of the nullable columns that a `to_avro` without a schema reads in the current node.
+    pub(crate) written_as_unions: Vec<String>,
 }
 
 impl<'a> Resolver<'a> {
@@ -156,6 +158,7 @@ impl<'a> Resolver<'a> {
             observed: Vec::new(),
             streams: Vec::new(),
             filtered: Vec::new(),
+            written_as_unions: Vec::new(),
         }
     }
 
@@ -171,7 +174,7 @@ impl<'a> Resolver<'a> {
         let mut rows = self.node(relation)?;
         self.nesting.join_hints.truncate(outer_hints);
 
-        self.follow_filters(&relation.node, first_child, &mut rows);
+        self.follow_filters(&relation.node, first_child, &mut rows)?;
         self.follow_streams(&relation.node, first_child, &mut rows)?;
         self.catalog.check_settings(Part::Relation(&relation.node, &rows))?;
         rows.scope.frames.iter_mut().for_each(|frame| frame.is_input = false);
@@ -186,10 +189,17 @@ impl<'a> Resolver<'a> {
     }
 
     #[inline(never)]
-    fn follow_filters(&mut self, node: &Node, first_child: usize, rows: &mut Rows) {
+    fn follow_filters(&mut self, node: &Node, first_child: usize, rows: &mut Rows) -> Result<()> {
+        use crate::filtered_nulls::{changes_a_union, filtered_ids, refusal, union_mark};
+
         let inputs = self.filtered.split_off(first_child);
-        rows.scope.filtered = crate::filtered_nulls::filtered_ids(node, &inputs, rows, self.session);
+        rows.scope.filtered = filtered_ids(node, &inputs, rows, self.session);
+        if changes_a_union(node, &rows.scope) {
+            return Err(refusal("Pass the schema that the consumers have, or filter first"));
+        }
+        rows.scope.filtered.extend(self.written_as_unions.drain(..).map(|id| union_mark(&id)));
         self.filtered.push(rows.scope.filtered.clone());
+        Ok(())
     }
 
     /// What is made of a stream is one.

@@ -151,10 +151,18 @@ impl Resolver<'_> {
         let scope = names.scope.without_filtered_nulls();
         let value = self.arguments(argument, Names { scope: &scope, index: None, ..names })?.remove(0);
         let schema = functions::avro_type(&value.typed.data_type, value.typed.nullable)?.to_string();
-        self.catalog.notify(format!(
-            "to_avro has no schema, and writes {schema}. In Spark's, a filter elsewhere in the query can make a field required: \
-             pass the schema that the consumers have"
-        ));
+        if schema.contains("\"null\"") {
+            if names.scope.filtered.iter().any(|id| id == crate::filtered_nulls::IN_DOUBT) {
+                let way_out = format!("Pass the schema that the consumers have, such as {schema}");
+                return Err(crate::filtered_nulls::refusal(&way_out));
+            }
+            let read = value.typed.expr.column_refs();
+            let unions = scope
+                .columns
+                .iter()
+                .filter(|own| own.nullable && read.iter().any(|read| read.name == own.id));
+            self.written_as_unions.extend(unions.map(|own| own.id.clone()));
+        }
         Ok(Value::new(text(&schema), String::new()))
     }
 
