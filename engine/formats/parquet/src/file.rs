@@ -37,7 +37,7 @@ pub struct ReadOptions {
     pub case_sensitive: bool,
     /// Goes by Parquet's types as Spark does, and not by the Arrow schema that the writer has left in the footer.
     pub ignores_arrow_types: bool,
-    /// Text that is not UTF-8 gets replacement characters instead of an error.
+    /// Text that is not UTF-8 keeps its bytes, and is no error.
     #[serde(default)]
     pub has_lossy_text: bool,
     #[serde(default)]
@@ -123,7 +123,7 @@ impl FileLoader {
             Err(error) if is_transient(&error) => return Err(error),
             Err(error) => (repaired_footer(store, object).await.ok_or(error)?, FilePart::default()),
         };
-        let footer = Arc::new(footer::sanitize(stored, object.size)?);
+        let footer = Arc::new(footer::with_enums_as_strings(footer::sanitize(stored, object.size)?)?);
         if let Some(cache) = &self.cache {
             let tail = self.worth_keeping(&footer, &tail).filter(|_| !is_disk(store));
             let tail = tail

@@ -56,6 +56,34 @@ pub(crate) fn with_schema(footer: &ParquetMetaData, root: TypePtr) -> ParquetMet
     ParquetMetaData::new(file, footer.row_groups().to_vec())
 }
 
+/// The library would read the names of an `ENUM` as bytes.
+pub(crate) fn with_enums_as_strings(footer: ParquetMetaData) -> Result<ParquetMetaData> {
+    fn annotated(node: &TypePtr) -> Result<TypePtr> {
+        let info = node.get_basic_info();
+        if node.is_group() {
+            return rebuilt(
+                node,
+                node.name(),
+                node.get_fields().iter().map(annotated).collect::<Result<_>>()?,
+            );
+        }
+        if info.converted_type() != ConvertedType::ENUM {
+            return Ok(Arc::clone(node));
+        }
+
+        let string = Node::primitive_type_builder(node.name(), Type::BYTE_ARRAY)
+            .with_repetition(info.repetition())
+            .with_logical_type(Some(LogicalType::String));
+        Ok(Arc::new(string.with_id(info.has_id().then(|| info.id())).build()?))
+    }
+
+    let schema = footer.file_metadata().schema_descr();
+    match schema.columns().iter().any(|column| column.converted_type() == ConvertedType::ENUM) {
+        true => Ok(with_schema(&footer, annotated(&schema.root_schema_ptr())?)),
+        false => Ok(footer),
+    }
+}
+
 /// A node of a schema under another name, and a group with other children.
 pub fn rebuilt(node: &Node, name: &str, children: Vec<TypePtr>) -> Result<TypePtr> {
     let info = node.get_basic_info();

@@ -84,6 +84,18 @@ impl ParquetFileFormat {
         Ok(loader)
     }
 
+    /// The schema of a file as Spark infers it, which knows a variant by its annotation.
+    pub async fn annotated_schema(
+        &self,
+        session: &dyn Session,
+        store: &Arc<dyn ObjectStore>,
+        object: &ObjectMeta,
+    ) -> Result<Schema> {
+        let file = load(&self.loader(session)?, store, object).await?;
+        let fields = crate::schema::with_variants(file.schema.fields(), file.footer.file_metadata());
+        Ok(Schema::new_with_metadata(fields, file.schema.metadata().clone()))
+    }
+
     fn columns(&self, file: &ParquetFile) -> Schema {
         let bare =
             file.schema.fields().iter().map(|field| field.as_ref().clone().with_metadata(HashMap::new()));

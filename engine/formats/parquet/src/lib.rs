@@ -15,5 +15,6 @@ pub use compatibility::{Promotions, check_columns, fits};
 pub use field_ids::{FieldIds, TableField};
 pub use file::ReadOptions;
 pub use format::{ParquetFileFormat, register};
+pub use scan::lossy::INVALID_UTF8_KEY;
 pub use scan::{AdoptLibraryScans, ParquetCodec, ROW_INDEX, RowTest, can_read, is_shredded, selective};
 pub use schema::map_fields;

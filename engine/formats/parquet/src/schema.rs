@@ -1,12 +1,13 @@
 //! The Arrow types that a file's columns are decoded as. Pure.
 
-use arrow::datatypes::{DataType, FieldRef, Fields, Schema, TimeUnit};
+use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, TimeUnit};
 use datafusion::common::config_err;
 use datafusion::config::ParquetOptions;
 use datafusion::error::Result;
 use parquet::arrow::{ARROW_SCHEMA_META_KEY, parquet_to_arrow_schema};
-use parquet::basic::Type;
+use parquet::basic::{LogicalType, Type};
 use parquet::file::metadata::FileMetaData;
+use parquet::schema::types::Type as Node;
 use std::sync::Arc;
 
 /// Microseconds unless the options say otherwise: in nanoseconds, years after 2262 wrap around.
@@ -49,6 +50,44 @@ pub fn arrow_schema(
     });
     let differs = fields != found.fields;
     Ok((Schema::new_with_metadata(fields, found.metadata), differs))
+}
+
+/// The fields with the two parts of a whole variant for each group that is annotated as one, shredded or not.
+pub fn with_variants(fields: &Fields, file: &FileMetaData) -> Fields {
+    /// For each leaf, whether it is the metadata of a variant.
+    fn mark(node: &Node, is_in_variant: bool, marks: &mut Vec<bool>) {
+        if node.is_primitive() {
+            return marks.push(is_in_variant && node.name() == "metadata");
+        }
+        let is_variant =
+            matches!(node.get_basic_info().logical_type_ref(), Some(LogicalType::Variant { .. }));
+        node.get_fields().iter().for_each(|child| mark(child, is_variant, marks));
+    }
+
+    /// Also returns whether the field is such a leaf.
+    fn retyped(field: &FieldRef, marks: &mut dyn Iterator<Item = bool>) -> (FieldRef, bool) {
+        let data_type = match field.data_type() {
+            DataType::Struct(fields) => {
+                let (fields, own): (Vec<_>, Vec<_>) =
+                    fields.iter().map(|field| retyped(field, marks)).unzip();
+                let parts =
+                    || ["value", "metadata"].map(|name| Arc::new(Field::new(name, DataType::Binary, true)));
+                DataType::Struct(if own.contains(&true) { parts().into() } else { fields.into() })
+            }
+            DataType::List(item) => DataType::List(retyped(item, marks).0),
+            DataType::Map(entry, is_sorted) => DataType::Map(retyped(entry, marks).0, *is_sorted),
+            _ => return (Arc::clone(field), marks.next() == Some(true)),
+        };
+        (Arc::new(field.as_ref().clone().with_data_type(data_type)), false)
+    }
+
+    let mut marks = Vec::new();
+    mark(file.schema_descr().root_schema(), false, &mut marks);
+    if !marks.contains(&true) {
+        return fields.clone();
+    }
+    let mut marks = marks.into_iter();
+    fields.iter().map(|field| retyped(field, &mut marks).0).collect()
 }
 
 /// The types of the plain values, in the order of the file's leaf columns.

@@ -1,15 +1,20 @@
 //! Repairs a footer that the library cannot parse. Pure.
 //!
 //! Dremio used the field 15 of `ColumnMetaData` for a list before the format made it a number. Java's reader skips a field of an
-//! unexpected type, and the library fails.
+//! unexpected type, and the library fails. So it is with the converted type 24, which parquet-cpp 1.5 wrote for a column
+//! without values.
 
 const I32: u8 = 5;
 const STRUCT: u8 = 12;
 /// Row groups, columns, their metadata, `bloom_filter_length`.
 const CONTESTED: [i64; 4] = [4, 1, 3, 15];
+/// The schema, `converted_type`.
+const CONVERTED_TYPE: [i64; 2] = [2, 6];
+/// `INTERVAL`, the last one of the format, in the zigzag encoding.
+const CONVERTED_TYPE_MAX: u8 = 42;
 const DEPTH_MAX: usize = 32;
 
-/// The footer with that field under an id that nobody knows; `None` if it has no such field or is damaged.
+/// The footer with such a field under an id that nobody knows; `None` if it has no such field or is damaged.
 pub fn repaired(footer: &[u8]) -> Option<Vec<u8>> {
     let mut walk = Walk { bytes: footer.to_vec(), at: 0, path: Vec::new() };
     walk.value(STRUCT, 0)?;
@@ -75,7 +80,9 @@ impl Walk {
                 _ => id.checked_add(step.into())?,
             };
             self.path.push(id);
-            if self.path == CONTESTED && kind != I32 && step != 0 {
+            let is_unknown_type =
+                self.path == CONVERTED_TYPE && *self.bytes.get(self.at)? > CONVERTED_TYPE_MAX;
+            if (self.path == CONTESTED && kind != I32 || is_unknown_type) && step != 0 {
                 self.bytes[self.at - 1] |= 0xf0;
             }
             // A boolean field has its value in its header.

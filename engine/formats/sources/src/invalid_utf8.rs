@@ -2,7 +2,7 @@
 //!
 //! Spark's `CAST(key AS STRING)` keeps them, and Arrow's strings cannot. So each such byte is escaped as a
 //! private-use character, U+10FE80 to U+10FEFF. Such strings compare, group and cast back as their bytes do.
-//! Where Spark would decode them, [`replaced`] gives its U+FFFD.
+//! Where Spark would decode them, [`replaced`] gives its U+FFFD. Files get the bytes.
 
 use arrow::array::{
     Array, ArrayRef, AsArray, BinaryArray, RecordBatch, RecordBatchOptions, StringArray, make_array,
@@ -22,7 +22,8 @@ fn escaped_byte(character: char) -> Option<u8> {
     u8::try_from(u32::from(character).checked_sub(ESCAPE_BASE)?).ok().filter(|byte| !byte.is_ascii())
 }
 
-fn escape(bytes: &[u8]) -> Cow<'_, str> {
+/// The string that stands for these bytes, whichever they are.
+pub fn escape(bytes: &[u8]) -> Cow<'_, str> {
     if let Ok(text) = str::from_utf8(bytes)
         && !bytes.contains(&LEAD_BYTE)
     {
@@ -41,6 +42,33 @@ fn escape(bytes: &[u8]) -> Cow<'_, str> {
         text.extend(chunk.invalid().iter().copied().filter_map(escape_of));
     }
     text.into()
+}
+
+/// A string of a file. Earlier releases wrote the escapes themselves, so those are left as they are.
+#[inline]
+pub fn kept(bytes: &[u8]) -> Cow<'_, str> {
+    let escaped = |_| {
+        let escape_of = |byte: &u8| char::from_u32(ESCAPE_BASE + u32::from(*byte));
+        let chunks = bytes.utf8_chunks();
+        chunks
+            .flat_map(|chunk| chunk.valid().chars().chain(chunk.invalid().iter().filter_map(escape_of)))
+            .collect()
+    };
+    str::from_utf8(bytes).map_or_else(escaped, Cow::Borrowed)
+}
+
+/// The strings of a file, as [`kept`] makes them.
+pub fn kept_strings(bytes: &BinaryArray) -> ArrayRef {
+    let checked = StringArray::try_from_binary(bytes.clone());
+    Arc::new(checked.unwrap_or_else(|_| bytes.iter().map(|value| value.map(kept)).collect()))
+}
+
+pub fn is_escaped(text: &str) -> bool {
+    holds_escape(text.as_bytes())
+}
+
+fn holds_escape(utf8: &[u8]) -> bool {
+    memchr::memchr_iter(LEAD_BYTE, utf8).any(|at| matches!(utf8[at..], [_, 0x8F, 0xBA | 0xBB, ..]))
 }
 
 /// The bytes that a string stands for.
@@ -65,20 +93,21 @@ pub fn to_strings(bytes: &BinaryArray) -> ArrayRef {
 
 /// Of strings, or of bytes.
 pub fn to_bytes(array: &ArrayRef) -> Result<ArrayRef, ArrowError> {
-    match array.as_string_opt::<i32>().filter(|_| may_have_escapes(array)) {
+    match array.as_string_opt::<i32>().filter(|_| has_escapes(array)) {
         Some(strings) => Ok(Arc::new(strings.iter().map(|text| text.map(unescape)).collect::<BinaryArray>())),
         None => cast(array, &DataType::Binary),
     }
 }
 
-fn may_have_escapes(array: &ArrayRef) -> bool {
+/// Whether a string in the array, also a nested one, stands for invalid bytes.
+pub fn has_escapes(array: &ArrayRef) -> bool {
     match array.as_string_opt::<i32>() {
         Some(strings) => {
             let offsets = strings.value_offsets();
             let used = offsets[0] as usize..offsets[strings.len()] as usize;
-            memchr::memchr(LEAD_BYTE, &strings.value_data()[used]).is_some()
+            holds_escape(&strings.value_data()[used])
         }
-        None => array.data_type().is_nested() && children(array).iter().any(may_have_escapes),
+        None => array.data_type().is_nested() && children(array).iter().any(has_escapes),
     }
 }
 
@@ -88,7 +117,7 @@ fn children(array: &ArrayRef) -> Vec<ArrayRef> {
 
 /// With U+FFFD for invalid bytes, also in nested strings.
 pub fn replaced(array: ArrayRef) -> Result<ArrayRef, ArrowError> {
-    if !may_have_escapes(&array) {
+    if !has_escapes(&array) {
         return Ok(array);
     }
     if let Some(strings) = array.as_string_opt::<i32>() {

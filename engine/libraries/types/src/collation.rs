@@ -100,6 +100,37 @@ impl Field {
         DataType::string_with_collation(name).ok()?.collation()
     }
 
+    /// Fails for a collation in the metadata of this field, or of one inside it, that queries would not follow.
+    pub fn check_collations(&self) -> Result<(), Condition> {
+        let names = |field: &Self| {
+            let has_any = field.metadata.as_ref().is_some_and(|metadata| metadata.contains(COLLATIONS));
+            let all = has_any.then(|| field.entries().remove(COLLATIONS)).flatten();
+            let all = all
+                .iter()
+                .filter_map(Value::as_object)
+                .flat_map(|all| all.values())
+                .filter_map(Value::as_str);
+            let names = all.map(|name| name.rsplit('.').next().unwrap_or(name).to_owned());
+            Vec::from_iter(names.filter(|name| name != BINARY))
+        };
+        let has_collated_field = |part: &DataType| matches!(part, DataType::Struct(fields) if fields.iter().any(|own| !names(own).is_empty()));
+
+        let what = match names(self).first() {
+            Some(name) if self.collation_in_metadata().is_none() && self.data_type == DataType::String => {
+                format!("the collation {name}")
+            }
+            Some(_) if self.data_type == DataType::String => return Ok(()),
+            None if !self.data_type.contains(&has_collated_field) => return Ok(()),
+            _ => "a collation inside an array, a map or a struct".to_owned(),
+        };
+        let message = format!(
+            "the column {} has {what}, which is not supported; to compare it by its bytes, read it with a schema \
+             that has no collation",
+            self.name
+        );
+        Err(Condition { message, ..Condition::unsupported(what) })
+    }
+
     pub fn has_collation(&self) -> bool {
         self.data_type.collation().or_else(|| self.collation_in_metadata()).is_some()
     }

@@ -7,6 +7,7 @@ pub mod hybrid;
 mod page;
 mod selection;
 pub mod snappy;
+mod unlisted;
 mod values;
 
 pub use column::Column;

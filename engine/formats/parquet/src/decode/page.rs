@@ -13,6 +13,7 @@ use parquet::errors::{ParquetError, Result};
 use parquet::file::metadata::ColumnChunkMetaData;
 use parquet::file::reader::{ChunkReader, Length};
 use parquet::file::serialized_reader::SerializedPageReader;
+use parquet::schema::types::ColumnDescPtr;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -71,6 +72,7 @@ pub struct Pages {
     next: Option<Page>,
     is_snappy: bool,
     has_levels: bool,
+    column: ColumnDescPtr,
     kind: Kind,
     pub dictionary: Option<Values>,
 }
@@ -88,6 +90,7 @@ impl Pages {
             next: None,
             is_snappy,
             has_levels: column.column_descr().max_def_level() > 0,
+            column: column.column_descr_ptr(),
             kind,
             dictionary: (kind == Kind::Boolean).then(Values::booleans),
         })
@@ -160,6 +163,7 @@ impl Pages {
             }
             _ => return Err(corrupt("a page of data is missing")),
         };
+        let nulls = levels.map(|levels| hybrid::nulls(&levels, rows as usize)).transpose()?.flatten();
         let cursor = match (encoding, self.kind) {
             (Encoding::PLAIN, Kind::Boolean) => Cursor::Codes(Hybrid::bits(bytes)),
             (Encoding::RLE, Kind::Boolean) if bytes.is_empty() => Cursor::Codes(Hybrid::bits(bytes)),
@@ -170,11 +174,16 @@ impl Pages {
                 let width = bytes.try_get_u8().unwrap_or(0);
                 Cursor::Codes(Hybrid::new(bytes, width))
             }
-            (other, _) => return Err(unlisted(other)),
+            (other, kind) => {
+                let count =
+                    (rows as usize).saturating_sub(nulls.as_ref().map_or(0, BooleanBuffer::count_set_bits));
+                let bytes = super::unlisted::as_plain(bytes, count, other, &self.column)?;
+                Cursor::Plain { values: Values::plain(bytes, kind), next: 0 }
+            }
         };
         Ok(DataPage {
             left: rows as usize,
-            nulls: levels.map(|levels| hybrid::nulls(&levels, rows as usize)).transpose()?.flatten(),
+            nulls,
             cursor,
             codes: self.dictionary.as_ref().map_or(0, Values::len),
             kind: self.kind,

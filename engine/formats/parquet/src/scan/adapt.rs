@@ -3,7 +3,7 @@
 //!
 //! Such a column is wrapped in an expression. Filters on it then prune nothing, which is right: the statistics are of the stored values.
 
-use super::{int96, lossy, variant};
+use super::{int96, lossy, nanoseconds, variant};
 use crate::file::ParquetFile;
 use crate::schema::leaf_types;
 use arrow::array::{Array, ArrayRef, AsArray, ListArray, MapArray, RecordBatch, StructArray};
@@ -75,7 +75,9 @@ impl Conversions {
 fn library_casts(from: &DataType, to: &DataType) -> bool {
     match (from, to) {
         (DataType::FixedSizeBinary(int96::BYTES), DataType::Timestamp(..)) => false,
-        _ if lossy::is_raw_text(from) || variant::is_shredded(from, to) => false,
+        _ if lossy::is_raw_text(from) || variant::is_shredded(from, to) || nanoseconds::are_cut(from, to) => {
+            false
+        }
         (DataType::Struct(from), DataType::Struct(to)) => to.iter().all(|to| {
             from.find(to.name()).is_some_and(|(_, from)| library_casts(from.data_type(), to.data_type()))
         }),
@@ -108,6 +110,7 @@ fn decoded(array: &ArrayRef, to: &DataType, case_sensitive: bool) -> Result<Arra
         (from, to) if from == to => Arc::clone(array),
         (from, to) if lossy::is_raw_text(from) && to.is_string() => lossy::strings(array)?,
         (DataType::FixedSizeBinary(int96::BYTES), DataType::Timestamp(..)) => int96::timestamps(array),
+        (from, to) if nanoseconds::are_cut(from, to) => nanoseconds::checked(array)?,
         (from, to) if variant::is_shredded(from, to) => variant::unshredded(array.as_struct())?,
         (DataType::Struct(own), DataType::Struct(fields)) => {
             let wanted =
@@ -133,8 +136,25 @@ impl PhysicalExprAdapterFactory for Conversions {
         let converted =
             |(index, field)| Arc::clone(self.0.get(&index).map_or(field, |conversion| &conversion.to));
         let converted = Schema::new(file.fields().iter().enumerate().map(converted).collect::<Fields>());
-        let library = DefaultPhysicalExprAdapter::new(table, Arc::new(converted));
-        Ok(Arc::new(Adapter { library, file, conversions: self.clone() }))
+        let library = DefaultPhysicalExprAdapter::new(Arc::clone(&table), Arc::new(converted));
+
+        let is_only_checked = |index: &usize, conversion: &Conversion| {
+            let stored = file.field(*index);
+            stored.name() == conversion.to.name()
+                && conversion.rebases.iter().all(Option::is_none)
+                && nanoseconds::are_cut(stored.data_type(), conversion.to.data_type())
+        };
+        let mut others = self.clone();
+        others.0.retain(|index, conversion| !is_only_checked(index, conversion));
+        let for_filters =
+            (others.0.len() < self.0.len()).then(|| others.create(Arc::clone(&table), Arc::clone(&file)));
+        Ok(Arc::new(Adapter {
+            library,
+            table,
+            file,
+            conversions: self.clone(),
+            for_filters: for_filters.transpose()?,
+        }))
     }
 }
 
@@ -144,10 +164,19 @@ struct Adapter {
     library: DefaultPhysicalExprAdapter,
     file: SchemaRef,
     conversions: Conversions,
+    table: SchemaRef,
+    /// A filter on nanoseconds keeps its pruning. They are checked where the column is read for the filter above.
+    for_filters: Option<Arc<dyn PhysicalExprAdapter>>,
 }
 
 impl PhysicalExprAdapter for Adapter {
     fn rewrite(&self, expr: PhysicalExprRef) -> Result<PhysicalExprRef> {
+        if let Some(adapter) = &self.for_filters
+            && expr.data_type(&self.table).is_ok_and(|own| own == DataType::Boolean)
+        {
+            return adapter.rewrite(expr);
+        }
+
         let converted = |part: PhysicalExprRef| {
             let index = part.downcast_ref::<Column>().map(Column::index);
             let Some((index, conversion)) = index.and_then(|index| self.conversions.0.get_key_value(&index))

@@ -1,4 +1,4 @@
-//! Text that is not UTF-8. Spark reads it; here each invalid sequence becomes U+FFFD.
+//! Text that is not UTF-8. Spark reads it, and here [its bytes are escaped](firesteel_sources::invalid_utf8).
 //!
 //! The library either fails for such text or, without an annotation, does not check it. So it is asked for dictionaries of bytes, the one
 //! form that DataFusion does not turn back into strings.
@@ -6,22 +6,65 @@
 use crate::file::ParquetFile;
 use crate::footer::with_schema;
 use crate::schema::map_fields;
-use arrow::array::{ArrayRef, AsArray, StringArray};
+use arrow::array::{ArrayRef, AsArray, RecordBatch};
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, FieldRef, Fields, Schema};
 use datafusion::error::{DataFusionError, Result};
-use firesteel_sources::columnar::find_field;
-use parquet::basic::Type as Physical;
+use firesteel_sources::columnar::{find_field, map_leaves};
+use firesteel_sources::invalid_utf8;
+use parquet::basic::{Encoding, Type as Physical};
+use parquet::errors::ParquetError;
 use parquet::schema::types::{Type, TypePtr};
 use std::sync::Arc;
 
-fn raw_text() -> DataType {
-    DataType::Dictionary(Box::new(DataType::Int32), Box::new(DataType::Binary))
+/// A key in the footer of a file that was written with such text. It is read as bytes from its start.
+pub const INVALID_UTF8_KEY: &str = "firesteel.invalidUtf8";
+
+/// The type of the keys tells a marked file from others, in which earlier releases may have written escapes.
+fn raw_text(is_marked: bool) -> DataType {
+    let keys = if is_marked { DataType::UInt32 } else { DataType::Int32 };
+    DataType::Dictionary(Box::new(keys), Box::new(DataType::Binary))
 }
 
 pub fn is_invalid_text(error: &DataFusionError) -> bool {
     let message = error.to_string();
     message.contains("non UTF-8 data") || message.contains("not UTF-8")
+}
+
+pub fn is_marked(file: &ParquetFile) -> bool {
+    file.footer
+        .file_metadata()
+        .key_value_metadata()
+        .into_iter()
+        .flatten()
+        .any(|pair| pair.key == INVALID_UTF8_KEY)
+}
+
+/// In this encoding the library checks all values together, so it lets a character pass that two of them share.
+pub fn may_split_characters(file: &ParquetFile) -> bool {
+    let mut chunks = file.footer.row_groups().iter().flat_map(|group| group.columns());
+    chunks.any(|chunk| chunk.encodings().any(|encoding| encoding == Encoding::DELTA_LENGTH_BYTE_ARRAY))
+}
+
+pub fn with_whole_characters(batch: RecordBatch) -> Result<RecordBatch> {
+    let mut check = |leaf: &ArrayRef| {
+        let is_split = leaf.as_string_opt::<i32>().is_some_and(|strings| {
+            let first_byte = |offset: &i32| strings.value_data().get(*offset as usize);
+            strings.value_offsets().iter().filter_map(first_byte).any(|byte| byte & 0xc0 == 0x80)
+        });
+        let is_split_view = || {
+            let starts_inside = |text: &[u8]| text.first().is_some_and(|byte| byte & 0xc0 == 0x80);
+            leaf.as_string_view_opt().is_some_and(|views| views.bytes_iter().any(starts_inside))
+        };
+        match is_split || is_split_view() {
+            true => {
+                Err(ParquetError::General("a column of text has bytes that are not UTF-8".to_owned()).into())
+            }
+            false => Ok(Arc::clone(leaf)),
+        }
+    };
+    batch.columns().iter().try_for_each(|column| map_leaves(column, &mut check).map(drop))?;
+    Ok(batch)
 }
 
 /// The file with raw text for its bytes that the table reads as strings, and for its strings if `has_failed`. `None`: there are none.
@@ -35,7 +78,7 @@ pub fn with_raw_text(file: &ParquetFile, table: &Fields, has_failed: bool) -> Re
             _ => false,
         };
         let changed = map_fields(&Fields::from([Arc::clone(field)]), &mut |leaf| match is_raw(leaf) {
-            true => raw_text(),
+            true => raw_text(is_marked(file)),
             false => leaf.clone(),
         });
         Arc::clone(&changed[0])
@@ -69,11 +112,14 @@ fn unannotated(node: &TypePtr) -> Result<TypePtr> {
 }
 
 pub fn is_raw_text(data_type: &DataType) -> bool {
-    *data_type == raw_text()
+    matches!(data_type, DataType::Dictionary(..)) && [raw_text(false), raw_text(true)].contains(data_type)
 }
 
 pub fn strings(raw: &ArrayRef) -> Result<ArrayRef> {
-    let bytes = cast(raw, &DataType::Binary)?;
-    let strings = bytes.as_binary::<i32>().iter().map(|value| value.map(String::from_utf8_lossy));
-    Ok(Arc::new(strings.collect::<StringArray>()))
+    let strings = if *raw.data_type() == raw_text(true) {
+        invalid_utf8::to_strings
+    } else {
+        invalid_utf8::kept_strings
+    };
+    Ok(strings(cast(raw, &DataType::Binary)?.as_binary()))
 }

@@ -187,6 +187,8 @@ impl Scan {
         let store: Arc<dyn ObjectStore> = self.read_ahead.open(&file).await;
         let loaded = self.loader.load(store.as_ref(), &file.object_meta).await?;
         let options = &self.loader.options;
+        let is_marked = lossy::is_marked(&loaded);
+        let is_lossy = is_lossy || is_marked;
         if let Some(promotions) = options.checks_columns {
             let read =
                 self.source.projection().into_iter().flat_map(|projection| projection.column_indices());
@@ -218,13 +220,17 @@ impl Scan {
         {
             return Ok(reader.into_stream());
         }
-        if options.has_lossy_text
+        if (options.has_lossy_text || is_marked)
             && let Some(raw) = lossy::with_raw_text(&loaded, table.fields(), is_lossy)?
         {
             let (conversions, readers) = prepare(&raw);
             return self.by_library(file, &raw, conversions, readers).await;
         }
-        self.by_library(file, &loaded, conversions, readers).await
+        let batches = self.by_library(file, &loaded, conversions, readers).await?;
+        Ok(match lossy::may_split_characters(&loaded) {
+            true => batches.map(|batch| lossy::with_whole_characters(batch?)).boxed(),
+            false => batches,
+        })
     }
 
     /// Fewer than the session says where the columns that are read have large values.

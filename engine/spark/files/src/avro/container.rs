@@ -52,6 +52,7 @@ impl<R: BufRead> Container<R> {
         let schema = metadata.get(SCHEMA).and_then(|schema| serde_json::from_slice(schema).ok());
         let mut schema = schema.ok_or_else(|| exec_datafusion_err!("its header has no schema"))?;
         remove_ignored_types(&mut schema);
+        split_full_names(&mut schema);
         let reader_schema = wanted.map(|wanted| reader_schema(wanted, &schema)).transpose()?;
         let codec = metadata.get("avro.codec").map_or(&b"null"[..], Vec::as_slice);
         let header = header(&schema.to_string(), codec, &sync);
@@ -137,12 +138,36 @@ fn reader_schema(wanted: &str, written: &Value) -> Result<AvroSchema> {
     let mut schema: Value = serde_json::from_str(wanted)
         .map_err(|error| exec_datafusion_err!("avroSchema is not JSON: {error}"))?;
     remove_ignored_types(&mut schema);
+    split_full_names(&mut schema);
     if let (Some(record), Some(name)) = (schema.as_object_mut(), written["name"].as_str()) {
         let namespace = written["namespace"].as_str().filter(|_| !name.contains('.'));
         let full_name = namespace.map(|namespace| format!("{namespace}.{name}"));
         record.insert("aliases".to_owned(), full_name.into_iter().chain([name.to_owned()]).collect());
     }
     Ok(AvroSchema::new(schema.to_string()))
+}
+
+/// Arrow's reader finds a type named `shop.Address` only if `shop` is its namespace.
+fn split_full_names(schema: &mut Value) {
+    match schema {
+        Value::Object(attributes) => {
+            let is_named = attributes
+                .get("type")
+                .is_some_and(|own| ["record", "enum", "fixed"].iter().any(|one| own == one));
+            let full_name =
+                attributes.get("name").and_then(Value::as_str).filter(|_| is_named).map(str::to_owned);
+            if let Some((namespace, name)) = full_name.as_deref().and_then(|name| name.rsplit_once('.')) {
+                attributes.insert("namespace".to_owned(), namespace.into());
+                attributes.insert("name".to_owned(), name.into());
+            }
+            attributes
+                .iter_mut()
+                .filter(|(key, _)| *key != "default")
+                .for_each(|(_, part)| split_full_names(part));
+        }
+        Value::Array(parts) => parts.iter_mut().for_each(split_full_names),
+        _ => {}
+    }
 }
 
 fn remove_ignored_types(schema: &mut Value) {

@@ -189,6 +189,11 @@ impl Writer {
     pub fn write(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
         if rows.num_rows() > 0 {
             let rows: ArrayRef = Arc::new(StructArray::from(rows.clone()));
+            if firesteel_sources::invalid_utf8::has_escapes(&rows) {
+                let refusal =
+                    Condition::unsupported("writing a string with bytes that are not UTF-8 to Avro");
+                return Err(crate::options::raised(refusal.instead("a cast to BINARY, or make_valid_utf8")));
+            }
             let rows = if self.has_millis { crate::instants::whole_millis(&rows, true)? } else { rows };
             let rows = evolve(&rows, &self.row, false)?;
             self.writer.write(&rows.as_struct().into()).map_err(failed)?;

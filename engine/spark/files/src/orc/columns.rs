@@ -13,6 +13,7 @@ use arrow::datatypes::{DataType, Fields};
 use bytes::Bytes;
 use datafusion::error::Result;
 use firesteel_sources::columnar::{Zone, evolve};
+use firesteel_sources::invalid_utf8;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -127,7 +128,8 @@ impl Columns {
         let direct = |stripe: &mut Self, kind, count| -> Result<ArrayRef> {
             let (offsets, sum) = stripe.offsets(column, count)?;
             let bytes = Buffer::from(&stripe.stream(column, kind).raw(sum)?[..]);
-            evolve(&(Arc::new(BinaryArray::try_new(offsets, bytes, None)?) as _), to, true)
+            let values = BinaryArray::try_new(offsets, bytes, None)?;
+            Ok(if *to == DataType::Utf8 { invalid_utf8::kept_strings(&values) } else { Arc::new(values) })
         };
         let encoding = self.footer.encodings[column as usize].clone();
         if encoding.kind & 1 == 0 {

@@ -123,7 +123,7 @@ impl Writer {
                 parts = values.as_map().entries().slice(span.start, span.len()).columns().to_vec();
             }
             kind::STRING | kind::BINARY => {
-                let bytes = cast(&values, &Arrow::Binary)?;
+                let bytes = firesteel_sources::invalid_utf8::to_bytes(&values)?;
                 data.extend_from_slice(
                     &bytes.as_binary::<i32>().value_data()[spanned(bytes.as_binary::<i32>().value_offsets())],
                 );

@@ -20,6 +20,7 @@ use datafusion::physical_plan::empty::EmptyExec;
 use firesteel_operators::file_lists::FileList;
 use firesteel_parquet::{ParquetFileFormat, ReadOptions, check_columns, fits, map_fields};
 use firesteel_sources::files::listing::is_hidden;
+use firesteel_spark_functions::formats::variant::is_variant;
 use firesteel_spark_functions::{arrow_type, spark_type};
 use firesteel_spark_tree::{Condition, DataType as SparkType, Field};
 use futures::future::{BoxFuture, join_all};
@@ -90,11 +91,10 @@ pub async fn columns(
     options: &Options,
 ) -> Result<Option<Vec<Field>>, Condition> {
     let store = place::store(files.state, &found.store)?;
-    let schema =
-        match format(files.state, options, false).infer_schema(files.state, &store, from_ref(file)).await {
-            Err(error) if options.ignored.covers(&error) => return Ok(None),
-            schema => schema.map_err(|error| unreadable(file, &error))?,
-        };
+    let schema = match format(files.state, options, false).annotated_schema(files.state, &store, file).await {
+        Err(error) if options.ignored.covers(&error) => return Ok(None),
+        schema => schema.map_err(|error| unreadable(file, &error))?,
+    };
     let written = schema.metadata().get(ROW_METADATA).and_then(|text| SparkType::from_json(text).ok());
     let columns = match written.map(SparkType::without_foreign_classes) {
         Some(SparkType::Struct(columns)) => columns,
@@ -104,7 +104,10 @@ pub async fn columns(
                 Ok(Field { name: field.name().clone(), data_type, nullable: true, metadata: None })
             };
             let fields = map_fields(schema.fields(), &mut |stored| inferred_type(files, stored));
-            fields.iter().map(column).collect::<Result<Vec<_>, Condition>>()?
+            // The parts of a variant stay bytes.
+            let own = fields.iter().zip(schema.fields());
+            let own = own.map(|(field, stored)| if is_variant(stored.data_type()) { stored } else { field });
+            own.map(column).collect::<Result<Vec<_>, Condition>>()?
         }
     };
     schemas::check_names(&columns, files.session.case_sensitive)?;

@@ -21,6 +21,7 @@ use datafusion::object_store::ObjectStore;
 use datafusion::object_store::buffered::BufWriter;
 use datafusion::object_store::path::Path;
 use datafusion::parquet::basic::{Compression, GzipLevel, ZstdLevel};
+use firesteel_sources::invalid_utf8;
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -348,7 +349,14 @@ pub struct TextFile {
 
 impl TextFile {
     fn take_bytes(&mut self, is_last: bool) -> Result<Vec<u8>> {
-        Ok(self.packing.pack(self.charset.encode(std::mem::take(&mut self.pending)), is_last)?)
+        let text = std::mem::take(&mut self.pending);
+        let bytes = match self.encoding {
+            Encoding::Text { .. } if invalid_utf8::is_escaped(&text) => {
+                invalid_utf8::unescape(&text).into_owned()
+            }
+            _ => self.charset.encode(text),
+        };
+        Ok(self.packing.pack(bytes, is_last)?)
     }
 }
 

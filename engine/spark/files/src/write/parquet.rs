@@ -3,7 +3,7 @@
 use crate::instants::whole_millis;
 use crate::scan::{ROW_METADATA, field_id};
 use crate::{Files, options};
-use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
+use arrow::array::{ArrayRef, AsArray, BinaryArray, RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{DataType as Arrow, Field as ArrowField, FieldRef, Schema, SchemaRef, TimeUnit};
 use datafusion::error::Result;
 use datafusion::object_store::buffered::BufWriter;
@@ -14,7 +14,9 @@ use datafusion::parquet::file::metadata::{KeyValue, ParquetMetaData};
 use datafusion::parquet::file::properties::WriterProperties;
 use datafusion::parquet::schema::types::{SchemaDescriptor, Type, TypePtr};
 use firesteel_parquet::footer::rebuilt;
-use firesteel_sources::columnar::evolve;
+use firesteel_parquet::{INVALID_UTF8_KEY, map_fields};
+use firesteel_sources::columnar::{evolve, map_leaves};
+use firesteel_sources::invalid_utf8;
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -103,6 +105,9 @@ impl Layout {
 pub struct Writer {
     writer: AsyncArrowWriter<BufWriter>,
     schema: SchemaRef,
+    /// The same with bytes for strings, which need not be UTF-8 in a file.
+    of_bytes: SchemaRef,
+    has_invalid_text: bool,
     has_millis: bool,
     group_bytes: usize,
 }
@@ -146,9 +151,18 @@ impl Writer {
             .with_properties(properties.build())
             .with_parquet_schema(stored)
             .with_skip_arrow_metadata(true);
-        let writer = AsyncArrowWriter::try_new_with_options(output, Arc::clone(&schema), options)?;
+        let as_bytes = &mut |leaf: &Arrow| if *leaf == Arrow::Utf8 { Arrow::Binary } else { leaf.clone() };
+        let of_bytes = Arc::new(Schema::new(map_fields(schema.fields(), as_bytes)));
+        let writer = AsyncArrowWriter::try_new_with_options(output, Arc::clone(&of_bytes), options)?;
         let group_bytes = layout.group_bytes.unwrap_or(GROUP_BYTES);
-        Ok(Self { writer, schema, has_millis: layout.has_millis, group_bytes })
+        Ok(Self {
+            writer,
+            schema,
+            of_bytes,
+            has_invalid_text: false,
+            has_millis: layout.has_millis,
+            group_bytes,
+        })
     }
 
     pub async fn write(&mut self, rows: &RecordBatch) -> Result<()> {
@@ -156,10 +170,20 @@ impl Writer {
             true => evolve(&whole_millis(column, false)?, field.data_type(), true),
             false => evolve(column, field.data_type(), true),
         };
-        let columns = rows.columns().iter().zip(self.schema.fields()).map(stored).collect::<Result<_>>()?;
+        let columns: Vec<_> =
+            rows.columns().iter().zip(self.schema.fields()).map(stored).collect::<Result<_>>()?;
+
+        let mut written = Vec::with_capacity(columns.len());
+        for ((column, field), to) in columns.iter().zip(self.schema.fields()).zip(self.of_bytes.fields()) {
+            let bytes = evolve(column, to.data_type(), true)?;
+            let is_invalid = invalid_utf8::has_escapes(column);
+            self.has_invalid_text |= is_invalid;
+            written.push(if is_invalid { unescaped(&bytes, field)? } else { bytes });
+        }
+
         let count = RecordBatchOptions::new().with_row_count(Some(rows.num_rows()));
         self.writer
-            .write(&RecordBatch::try_new_with_options(Arc::clone(&self.schema), columns, &count)?)
+            .write(&RecordBatch::try_new_with_options(Arc::clone(&self.of_bytes), written, &count)?)
             .await?;
         if self.writer.in_progress_size() > self.group_bytes {
             self.writer.flush().await?;
@@ -174,8 +198,30 @@ impl Writer {
 
     /// Gives the footer and the size.
     pub async fn close(mut self) -> Result<(ParquetMetaData, u64)> {
+        if self.has_invalid_text {
+            self.writer
+                .append_key_value_metadata(KeyValue::new(INVALID_UTF8_KEY.to_owned(), "true".to_owned()));
+        }
         Ok((self.writer.finish().await?, self.writer.bytes_written() as u64))
     }
+}
+
+/// The column with the bytes that its strings stand for. `field` says which of its leaves have been strings.
+fn unescaped(column: &ArrayRef, field: &FieldRef) -> Result<ArrayRef> {
+    let mut are_strings = Vec::new();
+    map_fields(&[Arc::clone(field)].into(), &mut |leaf| {
+        are_strings.push(*leaf == Arrow::Utf8);
+        leaf.clone()
+    });
+
+    let mut are_strings = are_strings.into_iter();
+    map_leaves(column, &mut |leaf| match (are_strings.next(), leaf.as_binary_opt::<i32>()) {
+        (Some(true), Some(strings)) => {
+            let bytes = |text| invalid_utf8::unescape(&invalid_utf8::kept(text)).into_owned();
+            Ok(Arc::new(strings.iter().map(|text| text.map(bytes)).collect::<BinaryArray>()) as ArrayRef)
+        }
+        _ => Ok(Arc::clone(leaf)),
+    })
 }
 
 /// The layout of Spark 1.4 and old Hive: every decimal is bytes, and a list is a `bag` of `array`.

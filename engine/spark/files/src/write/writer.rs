@@ -97,7 +97,7 @@ impl DataWriter for FileWriter {
     }
 
     fn decodes_strings(&self) -> bool {
-        matches!(self.format.as_str(), "csv" | "json" | "text")
+        matches!(self.format.as_str(), "csv" | "json" | "xml" | "hivetext")
     }
 
     fn shows_partitions(&self) -> bool {

@@ -75,6 +75,7 @@ pub fn to_array(values: &[&Datum], data_type: &DataType) -> Result<ArrayRef> {
             let columns = (0..fields.len()).map(column).collect::<Result<_>>()?;
             Arc::new(StructArray::try_new_with_length(fields.clone(), columns, nulls(), values.len())?)
         }
+        DataType::Int8 | DataType::Int16 => cast(&array!(Int64Array, Long, i64::clone), data_type)?,
         _ if data_type.primitive_width() == Some(4) => {
             reinterpreted(&array!(Int32Array, Long, |number| *number as i32), data_type)?
         }

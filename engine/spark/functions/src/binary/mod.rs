@@ -1,7 +1,7 @@
 //! Single records of Avro and Protobuf as values, and back: `from_avro`, `to_protobuf` and their kin.
 
 pub(crate) mod avro;
-mod datum;
+pub(crate) mod datum;
 pub(crate) mod protobuf;
 
 use crate::call::Call;

@@ -59,7 +59,7 @@ fn of_number(number: i64, reader: &AvroType) -> Result<Datum> {
 
 fn of_bytes(bytes: &[u8], reader: &AvroType) -> Result<Datum> {
     Ok(match (&reader.kind, &reader.logical) {
-        (AvroKind::String, _) => Datum::Text(crate::formats::bytes::lossy(bytes).to_string()),
+        (AvroKind::String, _) => Datum::Text(firesteel_sources::invalid_utf8::kept(bytes).into_owned()),
         (_, Some(DataType::Decimal { precision, .. })) if reader.dialect == Dialect::Spark => Datum::Decimal(
             unscaled(bytes)
                 .filter(|number| crate::cast::fits(*number, *precision))

@@ -35,7 +35,7 @@ pub fn encode(value: &Datum, data_type: &DataType, schema: &AvroType, out: &mut 
         (Datum::Decimal(number), _, kind) if schema.logical.as_ref() == Some(data_type) => {
             decimal(*number, kind, out)?
         }
-        (Datum::Text(text), _, K::String) => put_bytes(text.as_bytes(), out),
+        (Datum::Text(text), _, K::String) => put_bytes(&firesteel_sources::invalid_utf8::unescape(text), out),
         (Datum::Text(text), _, K::Enum { symbols, .. }) => {
             let index = symbols.iter().position(|symbol| symbol == text);
             put_long(index.ok_or_else(|| format!("{text:?} is none of {}", symbols.join(", ")))? as i64, out);
