@@ -42,7 +42,7 @@ def test_column_arguments_are_not_compared_as_one_column():
     ("query", "named"),
     [
         ("SELECT 'a' COLLATE UNICODE_CI", "the collation UNICODE_CI"),
-        ("SELECT replace(c, 'a', 'b') FROM $t", "`replace` of a string with a collation"),
+        ("SELECT translate(c, 'a', 'b') FROM $t", "`translate` of a string with a collation"),
         ("SELECT collect_set(c) FROM $t", "`collect_set` of a string with a collation"),
         ("SELECT transform(array(1), x -> c) FROM $t", "`transform` of a string with a collation"),
         ("SELECT c FROM $t GROUP BY ROLLUP (c)", "rollup"),

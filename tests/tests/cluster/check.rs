@@ -39,6 +39,8 @@ reader.option("sfURL", "x").load()
 spark.read.csv("a.csv", header=True, mode="FAILFAST").write.mode("append").format("noop").save()
 spark.read.format("libsvm").load("a.txt").write.format("hive").saveAsTable("t")
 spark.read.option("haeder", True).csv("a.csv")  # => warning header
+spark.read.option("badRecordsPath", f"{spark}/bad").json("a")  # => refused badRecordsPath
+spark.read.options(skipRows=2).csv("a.csv")  # => refused skipRows
 spark.read.format("delta").option("basePath", "/").load("t")  # => refused basePath
 spark.readStream.format("kafka").option("subscribe", "t").load().writeStream.format("console").start()
 df.write.mode("overwrite").option("replaceWhere", f"d = {day}").saveAsTable("t")  # => refused sources.default=delta

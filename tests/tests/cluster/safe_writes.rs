@@ -89,7 +89,6 @@ fn what_an_earlier_release_ran_runs_with_a_warning() {
         "leave the format out. The rows get the table's own layout",
         "there is no table absent to replace",
         "javax.jdo.option.ConnectionURL is ignored",
-        "to_avro has no schema",
         "is on the local disk, and not on fs.defaultFS",
         "the view batch belongs to a function of foreachBatch",
     ];

@@ -284,6 +284,8 @@ class _Scanner:
                 self._ask(value_node, **fields, options={name: value})
             elif name.lower() in ANY_VALUE_OPTIONS:
                 self._ask(value_node, **fields, options={name: ""})
+            elif fields["format"]:
+                self._ask(value_node, kind="computed_option", format=fields["format"], is_write=is_write, name=name)
 
     def _path(self, node: ast.expr) -> None:
         """Only the beginning counts, so the rest may be computed."""

@@ -66,6 +66,13 @@ impl FormatOption {
         rows_of(format).any(|row| row.is_called(name))
     }
 
+    /// Whether the option is refused whatever its value is.
+    pub fn is_always_refused(format: &str, direction: Direction, name: &str) -> bool {
+        let row =
+            rows_of(format).find(|row| row.is_called(name) && row.directions.contains(direction.name()));
+        row.is_some_and(|row| row.class == Class::Unsupported && row.supported_values.is_empty())
+    }
+
     fn is_called(&self, name: &str) -> bool {
         match self.name.strip_suffix('*') {
             Some(prefix) => name.to_lowercase().starts_with(&prefix.to_lowercase()),

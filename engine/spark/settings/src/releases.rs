@@ -5,7 +5,7 @@ type Release = (u32, u32);
 const OLDEST: Release = (3, 5);
 
 /// The last release with this default, the key, and the value.
-const DEFAULTS: [(Release, &str, &str); 16] = [
+const DEFAULTS: [(Release, &str, &str); 17] = [
     ((3, 5), "spark.sql.ansi.enabled", "false"),
     ((3, 5), "spark.sql.legacy.bangEqualsNot", "true"),
     ((3, 5), "spark.sql.legacy.codingErrorAction", "true"),
@@ -19,6 +19,7 @@ const DEFAULTS: [(Release, &str, &str); 16] = [
     ((3, 5), "spark.sql.legacy.viewSchemaCompensation", "false"),
     ((3, 5), "spark.sql.orc.compression.codec", "snappy"),
     ((4, 0), "spark.sql.execution.pandas.convertToArrowArraySafely", "false"),
+    ((4, 0), "spark.sql.legacy.useLegacyXMLParser", "true"),
     ((4, 1), "spark.sql.execution.arrow.enabled", "false"),
     ((4, 1), "spark.sql.execution.pythonUDF.arrow.enabled", "false"),
     ((4, 1), "spark.sql.execution.pythonUDTF.arrow.enabled", "false"),
