@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import inspect
 import math
 from decimal import Decimal
 from typing import Any
@@ -17,7 +18,7 @@ from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.plan import LocalRelation
 from pyspark.sql.connect.session import SparkSession
 from pyspark.sql.pandas.conversion import SparkConversionMixin
-from pyspark.sql.pandas.types import _create_converter_to_pandas
+from pyspark.sql.pandas.types import _create_converter_to_pandas, from_arrow_type
 
 from firesteel import paused_gc
 from firesteel.binding import is_own
@@ -26,13 +27,15 @@ from firesteel.rdd.sessions import is_rdd
 from firesteel.release import IS_SPARK_3
 
 ARROW = "spark.sql.execution.arrow.pyspark.enabled"
+ARROW_FALLBACK = "spark.sql.execution.arrow.pyspark.fallback.enabled"
+TIMESTAMP_TYPE = "spark.sql.timestampType"
 TIME_ZONE = "spark.sql.session.timeZone"
 # The arguments of PySpark's `_infer_schema`: the setting behind each, and the value that turns it on.
 INFERENCE = {
     "infer_dict_as_struct": ("spark.sql.pyspark.inferNestedDictAsStruct.enabled", "true"),
     "infer_array_from_first_element": ("spark.sql.pyspark.legacy.inferArrayTypeFromFirstElement.enabled", "true"),
     "infer_map_from_first_pair": ("spark.sql.pyspark.legacy.inferMapTypeFromFirstPair.enabled", "true"),
-    "prefer_timestamp_ntz": ("spark.sql.timestampType", "timestamp_ntz"),
+    "prefer_timestamp_ntz": (TIMESTAMP_TYPE, "timestamp_ntz"),
 }
 # Larger tables are uploaded as artifacts, not inside the plan.
 INLINE_BYTES_MAX = 16 << 20
@@ -62,23 +65,49 @@ def _create(
     if not is_own(self) or isinstance(data, (DataFrame, np.ndarray, pa.Table)):
         return plain(self, data, schema)
 
-    if not isinstance(data, pd.DataFrame):
-        data = list(data)
-    elif len(data) > 0 and _uses_arrow(self):
-        # Spark falls back to rows where Arrow fails.
-        with contextlib.suppress(pa.ArrowException, TypeError, ValueError):
-            return plain(self, data, schema)
+    if isinstance(data, pd.DataFrame):
+        return _of_pandas(plain, self, data, schema, verifySchema is not False)
 
+    data = list(data)
     try:
         table, struct = _to_table(self, data, schema, verifySchema is not False)
     except Exception:
         # Scripts for PySpark 4 may rely on what only Spark Connect takes, such as 1 for a double.
-        rows = data.itertuples(index=False) if isinstance(data, pd.DataFrame) else data
         with contextlib.suppress(Exception):
-            if not IS_SPARK_3 and not any(_would_change(row, schema) for row in rows):
+            if not IS_SPARK_3 and not any(_would_change(row, schema) for row in data):
                 return plain(self, data, schema)
         raise
     return _frame_of(plain, self, table, struct)
+
+
+def _of_pandas(plain: Any, session: Any, data: Any, schema: Any, verifies: bool) -> Any:
+    """Converts through Arrow, and row by row where Arrow is off or fails."""
+    zone, timestamp_type = session._client.get_configs(TIME_ZONE, TIMESTAMP_TYPE)
+    prefers_ntz = timestamp_type.upper() == "TIMESTAMP_NTZ"
+    schema = [str(name) for name in data.columns] if schema is None else schema
+    if len(data) > 0 and _uses_arrow(session):
+        try:
+            return plain(session, data, _with_arrow_types(data, schema, prefers_ntz))
+        except Exception:
+            if session._client.get_configs(ARROW_FALLBACK)[0].strip().lower() != "true":
+                raise
+
+    # Later releases of PySpark have one more parameter.
+    count = len(inspect.signature(session._convert_from_pandas).parameters)
+    rows = session._convert_from_pandas(*(data, schema, zone, prefers_ntz)[:count])
+    return _frame_of(plain, session, *_to_table(session, rows, schema, verifies))
+
+
+def _with_arrow_types(data: Any, schema: Any, prefers_ntz: bool) -> Any:
+    """Gives names the types of a classic session. Spark Connect has its own for times, and makes maps of dicts."""
+    if not isinstance(schema, (list, tuple)) or len(schema) != len(data.columns):
+        return schema
+
+    fields = pa.Schema.from_pandas(data.set_axis(range(len(schema)), axis="columns"), preserve_index=False)
+    if any(pa.types.is_struct(field.type) for field in fields):
+        return None if list(schema) == list(map(str, data.columns)) else schema
+    kinds = (from_arrow_type(field.type, prefers_ntz) for field in fields)
+    return types.StructType([types.StructField(name, kind) for name, kind in zip(schema, kinds)])
 
 
 def _would_change(value: Any, kind: Any) -> bool:
@@ -103,10 +132,6 @@ def _would_change(value: Any, kind: Any) -> bool:
 @paused_gc()
 def _to_table(session: Any, data: Any, schema: Any, verifies: bool) -> tuple[Any, Any]:
     from firesteel.worker.values import lenient
-
-    if isinstance(data, pd.DataFrame):
-        schema = [str(name) for name in data.columns] if schema is None else schema
-        data = session._convert_from_pandas(data, schema, *session._client.get_configs(TIME_ZONE))
 
     if schema is None or isinstance(schema, (list, tuple)):
         struct = _infer(session, data, list(schema or ()))
