@@ -98,6 +98,7 @@ fn spark_functions(mut builder: SessionStateBuilder) -> SessionStateBuilder {
         .aggregate_functions()
         .get_or_insert_default()
         .extend(functions::aggregate_registry().into_iter().chain(firesteel_spark_ml::aggregate_functions()));
+    builder.window_functions().get_or_insert_default().extend(functions::window_registry());
     builder.higher_order_functions().get_or_insert_default().extend(functions::higher_order_registry());
     builder
 }

@@ -4,7 +4,6 @@
 
 mod avro;
 mod codec;
-mod columns;
 mod csv;
 mod excel;
 pub mod format;

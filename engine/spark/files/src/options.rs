@@ -2,9 +2,8 @@
 
 use crate::Files;
 use crate::text::Charset;
-use datafusion::error::DataFusionError;
 use firesteel_sources::files::ignored::IgnoredFiles;
-pub use firesteel_spark_functions::formats::options::{either, flag, invalid};
+pub use firesteel_spark_functions::formats::options::{either, flag, invalid, raised};
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use serde::{Deserialize, Serialize};
 
@@ -70,9 +69,4 @@ pub fn ignored_files(options: &Options, files: &Files<'_>) -> Result<IgnoredFile
 
 pub fn with_intervals(schema: Option<&[Field]>) -> Option<String> {
     Some(DataType::Struct(schema?.to_vec()).json()).filter(|json| json.contains("\"interval "))
-}
-
-/// For the errors of tasks.
-pub fn raised(condition: Condition) -> DataFusionError {
-    DataFusionError::Execution(condition.carried())
 }

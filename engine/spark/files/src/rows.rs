@@ -1,6 +1,5 @@
 //! What all text formats have in common: text goes in by and by, batches come out.
 
-use crate::columns::{Column, Named};
 use crate::options::{Mode, raised};
 use arrow::array::BooleanArray;
 use arrow::compute::filter_record_batch;
@@ -8,6 +7,8 @@ use arrow::datatypes::SchemaRef;
 use arrow::record_batch::{RecordBatch, RecordBatchOptions};
 use datafusion::error::{DataFusionError, Result};
 use firesteel_operators::batches::BATCH_BYTES;
+use firesteel_sources::invalid_utf8;
+use firesteel_spark_functions::formats::columns::{Column, Named};
 use firesteel_spark_tree::{Condition, DataType};
 use std::collections::VecDeque;
 
@@ -15,6 +16,9 @@ use std::collections::VecDeque;
 pub trait Parser: Send {
     /// Takes what is complete of the text, and says how much that was; the rest comes again with what follows it. `last`: nothing does.
     fn read(&mut self, text: &[u8], last: bool) -> Result<usize>;
+
+    /// Says that the file has begun with a byte-order mark, which is no part of the text.
+    fn note_mark(&mut self) {}
 
     /// The next batch that is full; the unfinished one at the end.
     fn take(&mut self, last: bool) -> Result<Option<RecordBatch>>;
@@ -59,6 +63,11 @@ impl Rows {
         Ok(self)
     }
 
+    /// Whether it shows in the result that a record is malformed.
+    pub fn tells_malformed(&self) -> bool {
+        self.corrupt.is_some() || self.mode != Mode::Permissive
+    }
+
     /// All columns but that for malformed records have got their value of this row.
     pub fn close(&mut self, fits: bool, record: &[u8], malformed: impl FnOnce() -> Condition) -> Result<()> {
         match self.mode {
@@ -68,7 +77,7 @@ impl Rows {
         }
         if let Some(column) = self.corrupt.and_then(|at| self.fields.columns.get_mut(at)) {
             match column {
-                Column::Text(values) if !fits => values.append_value(String::from_utf8_lossy(record)),
+                Column::Text(values) if !fits => values.append_value(invalid_utf8::kept(record)),
                 _ => column.null()?,
             }
         }

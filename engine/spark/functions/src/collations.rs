@@ -21,6 +21,10 @@ type Built = Result<Typed, Condition>;
 const COMPARISONS: &str = "== = != <> < <= > >= <=> equal_null in nullif";
 /// These look for one string in another.
 const SEARCHES: &str = "contains startswith endswith like ilike";
+/// These give the place of one string in another.
+const PLACES: &str = "instr locate position";
+/// The second argument of these is a regular expression.
+const OF_PATTERNS: &str = "rlike regexp regexp_like regexp_replace regexp_extract regexp_substr regexp_count";
 /// These compare nothing. A string that they give has the collation of their arguments.
 const INDIFFERENT: &str = "when case if coalesce nvl nvl2 ifnull concat concat_ws || upper ucase lower lcase initcap substring substr left right \
                            lpad rpad repeat reverse length len char_length character_length octet_length bit_length isnull isnotnull";
@@ -192,6 +196,9 @@ pub(crate) fn call(name: &str, arguments: Vec<Typed>, session: &Session) -> Buil
             let plain = plain.into_iter().map(by_its_bytes).collect();
             repeats::once_each(plain, &|plain| table::scalar(name, plain, session))?
         }
+        None if name == "initcap" && data_type.collation().is_some_and(Collation::ignores_case) => {
+            crate::helper("title_case", plain, session)?
+        }
         Some(collation) => repeats::once_each(plain, &|plain| by_keys(name, plain, collation, session))?,
         None => repeats::once_each(plain, &|plain| table::scalar(name, plain, session))?,
     };
@@ -236,6 +243,29 @@ fn by_keys(name: &str, mut plain: Vec<Typed>, collation: Collation, session: &Se
             let null = crate::literal(&Literal::Null(DataType::Null))?;
             let is_equal = by_keys("==", plain.clone(), collation, session)?;
             return table::scalar("if", vec![is_equal, null, value.clone()], session);
+        }
+        // Of equal strings the first counts, and NULLs are left out.
+        ("greatest" | "least", [first, rest @ ..]) if is_all_text && (1..=3).contains(&rest.len()) => {
+            return rest.iter().try_fold(first.clone(), |best, next| {
+                let operator = if name == "greatest" { "<" } else { ">" };
+                let is_beaten = by_keys(operator, vec![best.clone(), next.clone()], collation, session)?;
+                let kept = table::scalar("coalesce", vec![best, next.clone()], session)?;
+                table::scalar("if", vec![is_beaten, next.clone(), kept], session)
+            });
+        }
+        ("replace", [_, _] | [_, _, _]) if collation == Collation::Lcase => {
+            return crate::helper("replace_in_any_case", plain, session);
+        }
+        (_, [_, pattern, ..]) if is_among(OF_PATTERNS, name) && collation == Collation::Lcase => {
+            plain[1] = table::scalar("concat", vec![build::constant("(?iu)")?, pattern.clone()], session)?;
+            plain
+        }
+        (_, [_, _, ..]) if is_among(PLACES, name) && collation == Collation::Lcase => {
+            let key = |value: Typed| match is_text(&value.data_type) {
+                true => crate::helper("letter_keys", vec![value], session),
+                false => Ok(value),
+            };
+            plain.into_iter().map(key).collect::<Result<_, _>>()?
         }
         _ if is_among(COMPARISONS, name) => plain.into_iter().map(keyed).collect(),
         (_, [_, _, escape @ ..])

@@ -157,9 +157,24 @@ impl<'a> Json<'a> {
         {
             return digits.clone();
         }
-        let mut out = String::new();
-        self.write(&mut out);
-        out.into()
+        self.copied().into()
+    }
+
+    /// Spark's generator escapes what takes two units of UTF-16.
+    fn copied(&self) -> String {
+        let mut written = String::new();
+        self.write(&mut written);
+        if written.is_ascii() {
+            return written;
+        }
+        let mut out = String::with_capacity(written.len());
+        for character in written.chars() {
+            match character.encode_utf16(&mut [0; 2]) {
+                [high, low] => _ = write!(out, "\\u{high:04X}\\u{low:04X}"),
+                _ => out.push(character),
+            }
+        }
+        out
     }
 
     pub fn field(&self, name: &str) -> Option<&Self> {

@@ -53,6 +53,7 @@ pub use documents::messages::{
     message_documents, message_fields, schema_id,
 };
 pub use documents::records::{RecordCodec, RecordFormat, XmlSchema};
+pub use documents::xml_file::{XmlFile, XmlPart};
 pub use keys::{equality_key, needs_equality_key, sort_key};
 pub use lambdas::captures::with_list_views;
 pub use lambdas::{higher_order, lambda_parameters, lambda_variable};
@@ -152,6 +153,8 @@ pub struct Over {
     pub frame: Option<WindowFrame>,
     /// Of the function before it: `percentile_cont(0.5) WITHIN GROUP (…) OVER (…)`.
     pub within_group: Vec<Order>,
+    /// The times at which each row's RANGE begins and ends, where the session's zone decides how long a day is.
+    pub zoned_bounds: Option<[Expr; 2]>,
 }
 
 /// An argument of a function that takes lambdas.
@@ -278,6 +281,10 @@ pub fn aggregate_registry() -> Vec<Arc<AggregateUDF>> {
     aggregates::functions()
 }
 
+pub fn window_registry() -> Vec<Arc<datafusion::logical_expr::WindowUDF>> {
+    aggregates::zoned_frames::functions().collect()
+}
+
 pub fn higher_order_registry() -> Vec<Arc<HigherOrderUDF>> {
     lambdas::functions()
 }
@@ -289,6 +296,9 @@ pub fn register(to: &mut dyn FunctionRegistry) -> datafusion::error::Result<()> 
     }
     for function in aggregate_registry() {
         to.register_udaf(function)?;
+    }
+    for function in window_registry() {
+        to.register_udwf(function)?;
     }
     for function in higher_order_registry() {
         to.register_higher_order_function(function)?;

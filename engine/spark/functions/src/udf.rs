@@ -158,8 +158,11 @@ impl ScalarUDFImpl for Udf {
 }
 
 /// Parts of the names of functions that decode their strings in Spark, which replaces invalid bytes.
-const DECODING: [&str; 11] = [
+const DECODING: [&str; 14] = [
     "ascii",
+    "initcap",
+    "lower",
+    "upper",
     "csv",
     "encode",
     "format_string",

@@ -73,7 +73,10 @@ impl StatementContext<'_> {
         let own = format!("{format}.");
         for (key, value) in self.functions.conf.all() {
             let name = key.trim_start_matches("spark.hadoop.");
-            if name.starts_with(&own) && !firesteel_common::hadoop::has_effect(name) {
+            let encrypts_files =
+                ["parquet.crypto.", "parquet.encryption."].iter().any(|start| name.starts_with(start))
+                    && firesteel_spark_settings::FormatOption::is_listed(&format, name);
+            if (name.starts_with(&own) || encrypts_files) && !firesteel_common::hadoop::has_effect(name) {
                 options.entry(name.to_lowercase()).or_insert_with(|| value.clone());
             }
         }

@@ -1,9 +1,8 @@
 //! What a CSV file's columns are called, and which types their values have: the narrowest that all of them fit.
 
+use super::CsvReadOptions;
 use super::misread::{self, SAMPLE_RECORDS, SampledRecord, USUAL_SEPARATORS};
 use super::records::Records;
-use super::{CsvReadOptions, read};
-use crate::patterns::Clock;
 use crate::rows::Parser;
 use crate::text;
 use arrow::record_batch::RecordBatch;
@@ -11,7 +10,7 @@ use datafusion::error::Result;
 use datafusion::object_store::{ObjectMeta, ObjectStore};
 use firesteel_spark_functions::formats::bytes::Block;
 use firesteel_spark_functions::formats::csv::{Token, Tokens};
-use firesteel_spark_functions::formats::numbers;
+use firesteel_spark_functions::formats::csv_values::{CsvValues, Guess};
 use firesteel_spark_tree::DataType;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -36,27 +35,18 @@ pub fn header<'a>(tokens: impl Iterator<Item = Token<'a>>, reading: &CsvReadOpti
     names.iter().enumerate().map(name).collect()
 }
 
-/// What a column's values are, as far as they were seen.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Guess {
-    Nothing,
-    Integer,
-    Long,
-    Decimal { digits: u32 },
-    Double,
-    Date,
-    TimestampNtz,
-    Timestamp,
-    Boolean,
-    Text,
-}
-
 /// One for each column.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Columns(pub Vec<Guess>);
 
 impl Columns {
-    pub fn look_at(&mut self, block: Block<'_>, tokens: &Tokens, reading: &CsvReadOptions, clock: &Clock) {
+    pub fn look_at(
+        &mut self,
+        block: Block<'_>,
+        tokens: &Tokens,
+        reading: &CsvReadOptions,
+        values: &CsvValues,
+    ) {
         let mut spare = String::new();
         for (at, guess) in self.0.iter_mut().enumerate() {
             if *guess != Guess::Text
@@ -64,10 +54,7 @@ impl Columns {
                 && !value.is_empty()
                 && value != reading.null
             {
-                let found = guess.of(value, reading, clock);
-                if found != *guess {
-                    *guess = guess.common(found, reading);
-                }
+                *guess = values.widened(*guess, value);
             }
         }
     }
@@ -76,7 +63,7 @@ impl Columns {
     pub fn merge(&mut self, other: &Self, reading: &CsvReadOptions) {
         for (at, other) in other.0.iter().enumerate() {
             match self.0.get_mut(at) {
-                Some(guess) => *guess = guess.common(*other, reading),
+                Some(guess) => *guess = guess.common(*other, &reading.patterns),
                 None => self.0.push(*other),
             }
         }
@@ -87,116 +74,10 @@ impl Columns {
     }
 }
 
-impl Guess {
-    fn data_type(self) -> DataType {
-        match self {
-            Self::Nothing | Self::Text => DataType::String,
-            Self::Integer => DataType::Integer,
-            Self::Long => DataType::Long,
-            Self::Decimal { digits } => {
-                DataType::Decimal { precision: u8::try_from(digits).unwrap_or(38), scale: 0 }
-            }
-            Self::Double => DataType::Double,
-            Self::Date => DataType::Date,
-            Self::TimestampNtz => DataType::TimestampNtz,
-            Self::Timestamp => DataType::Timestamp,
-            Self::Boolean => DataType::Boolean,
-        }
-    }
-
-    /// What one more value is. Types that were left behind are not tried again.
-    fn of(self, value: &str, reading: &CsvReadOptions, clock: &Clock) -> Self {
-        let begins = |at: Self| self.rank() <= at.rank();
-        if begins(Self::Integer) && value.parse::<i32>().is_ok() {
-            return Self::Integer;
-        }
-        if begins(Self::Long) && value.parse::<i64>().is_ok() {
-            return Self::Long;
-        }
-        if begins(Self::Decimal { digits: 0 })
-            && let Some(decimal) = reading
-                .patterns
-                .locale
-                .decimal(value)
-                .filter(|decimal| decimal.scale == 0 && decimal.precision() <= 38)
-        {
-            return Self::Decimal { digits: decimal.precision() };
-        }
-        if begins(Self::Double)
-            && (numbers::Decimal::read_short(value).is_some()
-                || numbers::double(value).is_some()
-                || read::unordinary(value, reading).is_some())
-        {
-            return Self::Double;
-        }
-        if reading.prefers_date && begins(Self::Date) && clock.is_date(value) {
-            return Self::Date;
-        }
-        if reading.patterns.infers_ntz && begins(Self::TimestampNtz) && clock.is_timestamp(value) {
-            return Self::TimestampNtz;
-        }
-        if begins(Self::Timestamp) && clock.is_instant(value) {
-            return Self::Timestamp;
-        }
-        match value.eq_ignore_ascii_case("true") || value.eq_ignore_ascii_case("false") {
-            true => Self::Boolean,
-            false => Self::Text,
-        }
-    }
-
-    fn rank(self) -> u8 {
-        match self {
-            Self::Nothing | Self::Integer => 0,
-            Self::Long => 1,
-            Self::Decimal { .. } => 2,
-            Self::Double => 3,
-            Self::Date => 4,
-            Self::TimestampNtz => 5,
-            Self::Timestamp => 6,
-            Self::Boolean => 7,
-            Self::Text => 8,
-        }
-    }
-
-    /// The type that has both.
-    fn common(self, other: Self, reading: &CsvReadOptions) -> Self {
-        use Guess::{Date, Decimal, Double, Integer, Long, Nothing, Text, Timestamp, TimestampNtz};
-        /// A bigint may have as many.
-        const LONG_DIGITS: u32 = 20;
-        const INTEGER_DIGITS: u32 = 10;
-        /// Dates in these patterns are timestamps to a cast.
-        const ISO_DATES: [&str; 7] =
-            ["yyyy-MM-dd", "yyyy-M-d", "yyyy-M-dd", "yyyy-MM-d", "yyyy-MM", "yyyy-M", "yyyy"];
-        let patterns = &reading.patterns;
-        let takes_dates = |pattern: &Option<String>| {
-            pattern.is_none() && patterns.date.as_deref().is_none_or(|date| ISO_DATES.contains(&date))
-        };
-        match (self, other) {
-            (one, other) if one == other => one,
-            (Nothing, other) | (other, Nothing) => other,
-            (Integer, Long) | (Long, Integer) => Long,
-            (Integer, Decimal { digits }) | (Decimal { digits }, Integer) => {
-                Decimal { digits: digits.max(INTEGER_DIGITS) }
-            }
-            (Long, Decimal { digits }) | (Decimal { digits }, Long) => {
-                Decimal { digits: digits.max(LONG_DIGITS) }
-            }
-            (Decimal { digits: one }, Decimal { digits: other }) => Decimal { digits: one.max(other) },
-            (Integer | Long | Decimal { .. }, Double) | (Double, Integer | Long | Decimal { .. }) => Double,
-            (Date, Timestamp) | (Timestamp, Date) if takes_dates(&patterns.timestamp) => Timestamp,
-            (Date, TimestampNtz) | (TimestampNtz, Date) if takes_dates(&patterns.timestamp_ntz) => {
-                TimestampNtz
-            }
-            (TimestampNtz, Timestamp) | (Timestamp, TimestampNtz) => Timestamp,
-            _ => Text,
-        }
-    }
-}
-
 /// Reads a part of the files and says in one row what its columns are.
 pub struct SchemaInference {
     reading: Arc<CsvReadOptions>,
-    clock: Clock,
+    values: CsvValues,
     records: Records,
     /// Records that equal the first are headers.
     first: Option<String>,
@@ -208,7 +89,7 @@ impl SchemaInference {
     pub fn new(reading: Arc<CsvReadOptions>, first: Option<String>, width: usize) -> Self {
         let records = Records::new(Arc::clone(&reading));
         let columns = Columns(vec![Guess::Nothing; width]);
-        Self { clock: reading.patterns.clock(), reading, records, first, columns, is_told: false }
+        Self { values: reading.values(), reading, records, first, columns, is_told: false }
     }
 }
 
@@ -219,7 +100,7 @@ impl Parser for SchemaInference {
             let is_header =
                 self.first.as_ref().is_some_and(|first| first.as_bytes() == &text[record.start..record.end]);
             if !is_header {
-                self.columns.look_at(block, &self.records.tokens, &self.reading, &self.clock);
+                self.columns.look_at(block, &self.records.tokens, &self.reading, &self.values);
             }
             at = record.next;
         }

@@ -2,10 +2,10 @@
 
 use crate::Files;
 use crate::options::{self, Mode, flag};
-use crate::patterns::Patterns;
+use crate::patterns::{self, Patterns};
 use firesteel_sources::files::ignored::IgnoredFiles;
+use firesteel_spark_functions::formats::csv_values::{CsvValues, NonFiniteWords};
 use firesteel_spark_functions::formats::options::Dialect;
-use firesteel_spark_functions::time::pattern::ParserPolicy;
 use firesteel_spark_tree::{Condition, Field, Options};
 use serde::{Deserialize, Serialize};
 
@@ -21,9 +21,7 @@ pub struct CsvReadOptions {
     pub null: String,
     /// What `""` stands for.
     pub empty: String,
-    pub not_a_number: String,
-    pub infinity: String,
-    pub minus_infinity: String,
+    pub non_finite: NonFiniteWords,
     pub mode: Mode,
     /// Which column gets the rows that do not fit.
     pub corrupt: String,
@@ -31,13 +29,14 @@ pub struct CsvReadOptions {
     /// A file's header has to have the schema's names.
     pub checks_names: bool,
     pub case_sensitive: bool,
-    /// Dates and times that all fit a date are a date.
-    pub prefers_date: bool,
     /// A record with too few or too many values is malformed even if not all columns are read.
     #[serde(default)]
     pub checks_width: bool,
     #[serde(default)]
     pub ignored: IgnoredFiles,
+    /// The options `maxColumns` and `maxCharsPerColumn`.
+    #[serde(default)]
+    pub limits: [Option<usize>; 2],
     /// The declared schema as JSON, if it has intervals.
     pub intervals: Option<String>,
 }
@@ -45,16 +44,12 @@ pub struct CsvReadOptions {
 impl CsvReadOptions {
     pub fn of(options: &Options, files: &Files<'_>, schema: Option<&[Field]>) -> Result<Self, Condition> {
         let text = |name: &str, default: &str| options.get(name).map_or(default, String::as_str).to_owned();
-        let mut patterns =
-            Patterns::of(options, files, Some("spark.sql.legacy.csv.enableDateTimeParsingFallback"))?;
-        // The legacy parser takes anything that begins with a date for one.
-        let prefers_date = flag(options, "preferdate", true)? && patterns.policy != ParserPolicy::Legacy;
-        if prefers_date && patterns.falls_back == Some(false) {
-            patterns.date.get_or_insert_with(|| "yyyy-MM-dd".to_owned());
-        }
-        if patterns.policy == ParserPolicy::Legacy {
-            patterns.timestamp.get_or_insert_with(|| "yyyy-MM-dd'T'HH:mm:ss.SSSXXX".to_owned());
-        }
+        let fallback = patterns::fallback(files, "spark.sql.legacy.csv.enableDateTimeParsingFallback");
+        let limit = |name: &str| {
+            let given = options.get(name).map(|text| text.trim().parse::<i64>()).transpose();
+            let given = given.map_err(|_| options::invalid(format!("{name} has to be a whole number")))?;
+            Ok::<_, Condition>(given.and_then(|most| usize::try_from(most).ok()))
+        };
         let multi_line = flag(options, "multiline", false)?;
         let prunes = !multi_line && files.flag("spark.sql.csv.parser.columnPruning.enabled", true);
         Ok(Self {
@@ -65,18 +60,20 @@ impl CsvReadOptions {
             encoding: options::encoding(options, "UTF-8")?,
             null: text("nullvalue", ""),
             empty: text("emptyvalue", ""),
-            not_a_number: text("nanvalue", "NaN"),
-            infinity: text("positiveinf", "Inf"),
-            minus_infinity: text("negativeinf", "-Inf"),
+            non_finite: NonFiniteWords::of(options),
             mode: Mode::of(options),
             corrupt: options::corrupt_column(options, files),
-            patterns,
+            patterns: patterns::given(options, files)?.for_csv(options, fallback)?,
             checks_names: !flag(options, "enforceschema", true)?,
             case_sensitive: files.session.case_sensitive,
-            prefers_date,
             checks_width: !flag(options, "columnpruning", prunes)?,
+            limits: [limit("maxcolumns")?, limit("maxcharspercolumn")?],
             intervals: options::with_intervals(schema),
             ignored: options::ignored_files(options, files)?,
         })
+    }
+
+    pub fn values(&self) -> CsvValues {
+        CsvValues::new(self.patterns.clone(), self.non_finite.clone())
     }
 }

@@ -2,21 +2,18 @@
 
 use super::CsvReadOptions;
 use super::records::{Record, Records};
-use crate::columns::Column;
-use crate::options::raised;
-use crate::patterns::Clock;
 use crate::rows::{Parser, Rows};
 use arrow::datatypes::Schema;
 use arrow::record_batch::RecordBatch;
 use datafusion::error::{DataFusionError, Result};
-use firesteel_spark_functions::formats::bytes::Block;
-use firesteel_spark_functions::formats::numbers;
+use firesteel_spark_functions::formats::bytes::{Block, lossy};
+use firesteel_spark_functions::formats::csv_values::CsvValues;
 use firesteel_spark_tree::Condition;
 use std::sync::Arc;
 
 pub struct Reader {
     reading: Arc<CsvReadOptions>,
-    clock: Clock,
+    values: CsvValues,
     /// Which value of a record each column is; the column of malformed records has none.
     places: Vec<Option<usize>>,
     /// How many values a record has. Nobody looks when not all are read.
@@ -43,7 +40,7 @@ impl Reader {
             wanted.iter().map(|at| values.iter().position(|value| value == at)).collect();
         let all_are_read = values.iter().all(|value| wanted.contains(value));
         Ok(Self {
-            clock: reading.patterns.clock(),
+            values: reading.values(),
             width: ((all_are_read || reading.checks_width) && !values.is_empty()).then_some(values.len()),
             names: values.iter().map(|at| file.field(*at).name().clone()).collect(),
             rows: Rows::new(
@@ -66,9 +63,7 @@ impl Reader {
         for (column, place) in self.rows.fields.columns.iter_mut().zip(&self.places) {
             let Some(place) = place else { continue };
             match tokens.text(block, *place, &self.reading.empty, &mut spare) {
-                Some(text) if text != self.reading.null => {
-                    fits &= value(column, text, &self.reading, &self.clock)?
-                }
+                Some(text) if text != self.reading.null => fits &= self.values.add(column, text)?,
                 _ => column.null()?,
             }
         }
@@ -80,7 +75,25 @@ impl Reader {
                 .with("badRecord", record)
                 .with("failFastMode", "FAILFAST")
         };
-        self.rows.close(fits, record, malformed)
+        // Spark has decoded the line, so a malformed one has U+FFFD for bytes that are not UTF-8.
+        let decoded = (!fits).then(|| lossy(record));
+        self.rows.close(fits, decoded.as_deref().map_or(record, str::as_bytes), malformed)
+    }
+
+    /// No mode forgives a record that exceeds them.
+    fn check_limits(&self, text: &[u8]) -> Result<()> {
+        let (tokens, [columns, characters]) = (&self.records.tokens, self.reading.limits);
+        let is_longer = |value: &[u8], most| value.len() > most && lossy(value).encode_utf16().count() > most;
+        let mut read = self.places.iter().flatten().filter_map(|place| tokens.get(text, *place));
+        let exceeded = match (columns, characters) {
+            (Some(most), _) if tokens.len() > most => format!("more values than maxColumns={most}"),
+            (_, Some(most)) if read.any(|token| is_longer(token.text, most)) => {
+                format!("a value that is longer than maxCharsPerColumn={most}")
+            }
+            _ => return Ok(()),
+        };
+        let condition = Condition::new("MALFORMED_CSV_RECORD", "KD000", format!("a record has {exceeded}"));
+        Err(DataFusionError::Execution(condition.carried()))
     }
 
     /// With `enforceSchema=false` a header has to name the schema's columns.
@@ -112,6 +125,9 @@ impl Parser for Reader {
     fn read(&mut self, text: &[u8], last: bool) -> Result<usize> {
         let (block, mut at) = (Block::new(text), 0);
         while let Some(record) = self.records.next(text, at, last) {
+            if self.reading.limits != [None; 2] {
+                self.check_limits(text)?;
+            }
             match std::mem::take(&mut self.at_header) {
                 true => self.check_names(text)?,
                 false => self.row(block, record)?,
@@ -123,66 +139,5 @@ impl Parser for Reader {
 
     fn take(&mut self, last: bool) -> Result<Option<RecordBatch>> {
         self.rows.take(last)
-    }
-}
-
-/// Adds a value to its column; `false` if it does not fit there.
-#[inline]
-fn value(column: &mut Column, text: &str, reading: &CsvReadOptions, clock: &Clock) -> Result<bool> {
-    let fits = match column {
-        Column::Text(values) => {
-            values.append_value(text);
-            true
-        }
-        Column::Boolean(values) => {
-            let value = [true, false]
-                .into_iter()
-                .find(|value| text.eq_ignore_ascii_case(if *value { "true" } else { "false" }));
-            values.append_option(value);
-            value.is_some()
-        }
-        Column::Byte(values) => add(text.parse().ok(), |value| values.append_option(value)),
-        Column::Short(values) => add(text.parse().ok(), |value| values.append_option(value)),
-        Column::Integer(values) => add(text.parse().ok(), |value| values.append_option(value)),
-        Column::Long(values) => add(text.parse().ok(), |value| values.append_option(value)),
-        Column::Float(values) => {
-            let value = unordinary(text, reading).map(|value| value as f32).or_else(|| numbers::float(text));
-            add(value, |value| values.append_option(value))
-        }
-        Column::Double(values) => {
-            let value = unordinary(text, reading).or_else(|| numbers::double(text));
-            add(value, |value| values.append_option(value))
-        }
-        Column::Decimal { values, precision, scale } => {
-            let value = reading.patterns.locale.decimal(text).and_then(|value| value.fit(*precision, *scale));
-            add(value, |value| values.append_option(value))
-        }
-        Column::Binary(values) => {
-            values.append_value(text);
-            true
-        }
-        Column::Date(values) => add(clock.date(text).map_err(raised)?, |value| values.append_option(value)),
-        Column::Timestamp { values, is_instant } => {
-            let value = if *is_instant { clock.instant(text) } else { clock.timestamp(text) };
-            add(value.map_err(raised)?, |value| values.append_option(value))
-        }
-        other => other.add_interval(text) || other.null().map(|()| false)?,
-    };
-    Ok(fits)
-}
-
-fn add<T>(value: Option<T>, append: impl FnOnce(Option<T>)) -> bool {
-    let fits = value.is_some();
-    append(value);
-    fits
-}
-
-/// Numbers that options name.
-pub fn unordinary(text: &str, reading: &CsvReadOptions) -> Option<f64> {
-    match text {
-        text if text == reading.not_a_number => Some(f64::NAN),
-        text if text == reading.infinity => Some(f64::INFINITY),
-        text if text == reading.minus_infinity => Some(f64::NEG_INFINITY),
-        _ => None,
     }
 }

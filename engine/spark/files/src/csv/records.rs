@@ -22,7 +22,10 @@ pub struct Record {
 
 impl Records {
     pub fn new(reading: Arc<CsvReadOptions>) -> Self {
-        let breaks = (!reading.multi_line).then_some(Breaks::None);
+        let breaks = match reading.multi_line {
+            true => reading.line_separator.as_deref().and_then(Breaks::given),
+            false => Some(Breaks::None),
+        };
         Self { reading, breaks, tokens: Tokens::default() }
     }
 

@@ -1,12 +1,11 @@
 //! Which columns JSON records have, and of which types.
 
 use super::JsonReadOptions;
-use crate::patterns::Clock;
 use crate::rows::{self, Parser};
 use arrow::record_batch::RecordBatch;
 use datafusion::error::Result;
 use firesteel_spark_functions::formats::bytes::{Block, lossy};
-use firesteel_spark_functions::formats::numbers::Decimal;
+use firesteel_spark_functions::formats::json_values::{JsonValues, negative_scale};
 use firesteel_spark_functions::formats::tape::{Kind, Tape};
 use firesteel_spark_tree::{Condition, DataType, Field};
 use serde::{Deserialize, Serialize};
@@ -91,6 +90,8 @@ pub struct InferredSchema {
     malformed: Option<String>,
     /// A name that an object has twice.
     repeated: Option<String>,
+    /// A number that has no type.
+    typeless: Option<String>,
 }
 
 impl InferredSchema {
@@ -98,10 +99,15 @@ impl InferredSchema {
         self.columns.merge(other.columns);
         self.malformed = self.malformed.take().or(other.malformed);
         self.repeated = self.repeated.take().or(other.repeated);
+        self.typeless = self.typeless.take().or(other.typeless);
     }
 
     /// In the order of their names.
     pub fn schema(&self, reading: &JsonReadOptions, case_sensitive: bool) -> Result<Vec<Field>, Condition> {
+        if let Some(digits) = &self.typeless {
+            return Err(negative_scale(digits));
+        }
+
         let mut columns = fields(&self.columns, reading);
         match &self.malformed {
             Some(record) if reading.mode == crate::options::Mode::FailFast => {
@@ -132,11 +138,12 @@ fn field(name: String, data_type: DataType) -> Field {
     Field { name, data_type, nullable: true, metadata: None }
 }
 
-/// Objects without any field are no columns.
+/// Objects without any field are no columns, nor are members without a name.
 fn fields(columns: &Members, reading: &JsonReadOptions) -> Vec<Field> {
     columns
         .places
         .iter()
+        .filter(|(name, _)| !name.is_empty())
         .filter_map(|(name, at)| Some(field(name.clone(), columns.list[*at].guess.data_type(reading)?)))
         .collect()
 }
@@ -165,11 +172,18 @@ impl Guess {
         })
     }
 
-    fn of_decimal(decimal: Option<Decimal>) -> Option<Self> {
-        let decimal = decimal?;
-        let scale = u32::try_from(decimal.scale).ok()?;
-        let precision = decimal.precision().max(scale);
-        (precision <= PRECISION_MAX).then_some(Self::Decimal { precision, scale })
+    fn of_plain(data_type: &DataType) -> Self {
+        match *data_type {
+            DataType::Null => Self::Null,
+            DataType::Long => Self::Long,
+            DataType::Decimal { precision, scale } => {
+                Self::Decimal { precision: precision.into(), scale: scale.unsigned_abs().into() }
+            }
+            DataType::Double => Self::Double,
+            DataType::TimestampNtz => Self::TimestampNtz,
+            DataType::Timestamp => Self::Timestamp,
+            _ => Self::Text,
+        }
     }
 
     fn widen(&mut self, other: Self) {
@@ -207,7 +221,7 @@ impl Guess {
 /// Reads a part of the files and says in one row what its records are.
 pub struct SchemaInference {
     reading: Arc<JsonReadOptions>,
-    clock: Clock,
+    values: JsonValues,
     tape: Tape,
     seen: InferredSchema,
     is_told: bool,
@@ -215,28 +229,37 @@ pub struct SchemaInference {
 
 impl SchemaInference {
     pub fn new(reading: Arc<JsonReadOptions>) -> Self {
-        let clock = reading.patterns.clock();
-        Self { reading, clock, tape: Tape::default(), seen: InferredSchema::default(), is_told: false }
+        let values = JsonValues::new(reading.rules.clone());
+        Self { reading, values, tape: Tape::default(), seen: InferredSchema::default(), is_told: false }
     }
 
-    fn record(&mut self, text: &str) {
-        if text.trim_ascii_start().is_empty() {
+    /// It is given as bytes if it is not UTF-8.
+    fn record(&mut self, record: Result<&str, &[u8]>) {
+        let grammar = self.reading.rules.grammar;
+        let bytes = record.map_or_else(|bytes| bytes, str::as_bytes);
+        if grammar.is_blank(bytes) {
             return;
         }
-        let is_json = self.tape.read(text.as_bytes(), 0, self.reading.grammar).is_some();
-        let InferredSchema { columns, malformed, repeated } = &mut self.seen;
-        let mut record =
-            Record { text, tape: &self.tape, reading: &self.reading, clock: &self.clock, repeated };
+
+        let text =
+            record.unwrap_or_else(|bytes| bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid()));
+        let is_json = self.tape.read(text.as_bytes(), 0, grammar).is_some();
+        let InferredSchema { columns, malformed, repeated, typeless } = &mut self.seen;
+        let mut record = Record { text, tape: &self.tape, values: &self.values, repeated, typeless };
         let mut rows = Guess::Null;
         match is_json.then(|| self.tape.nodes[0].kind) {
             Some(Kind::Object) => return record.add_object(0, columns),
-            Some(Kind::Array) => self.tape.inside(0).for_each(|at| record.add(at, &mut rows)),
-            _ => rows = Guess::Text,
+            Some(_) => record.add(0, &mut rows),
+            None => rows = Guess::Text,
+        }
+
+        while let Guess::Array(element) = rows {
+            rows = *element;
         }
         match rows {
             Guess::Object(members) => columns.merge(members),
             Guess::Null => {}
-            _ => _ = malformed.get_or_insert_with(|| text.to_owned()),
+            _ => _ = malformed.get_or_insert_with(|| lossy(bytes).into_owned()),
         }
     }
 }
@@ -245,9 +268,9 @@ impl SchemaInference {
 struct Record<'a> {
     text: &'a str,
     tape: &'a Tape,
-    reading: &'a JsonReadOptions,
-    clock: &'a Clock,
+    values: &'a JsonValues,
     repeated: &'a mut Option<String>,
+    typeless: &'a mut Option<String>,
 }
 
 impl Record<'_> {
@@ -258,6 +281,10 @@ impl Record<'_> {
             digits.len() <= 18 && digits.iter().all(|byte| matches!(byte, b'-' | b'0'..=b'9'))
         };
         match (node.kind, guess) {
+            // Even beside a string, such a number fails the inference.
+            (Kind::Number | Kind::Array | Kind::Object, guess) if self.values.rules.prefers_decimal => {
+                guess.widen(self.guess(at))
+            }
             (_, Guess::Text)
             | (Kind::Null, _)
             | (Kind::Number, Guess::Double)
@@ -298,35 +325,17 @@ impl Record<'_> {
         let value = || self.tape.str(self.text, at);
         match self.tape.nodes[at].kind {
             Kind::Null => Guess::Null,
-            Kind::True | Kind::False | Kind::Number | Kind::NotNumber if self.reading.primitives_as_text => {
-                Guess::Text
-            }
+            Kind::True | Kind::False | Kind::NotNumber if self.values.rules.primitives_as_text => Guess::Text,
             Kind::True | Kind::False => Guess::Boolean,
             Kind::NotNumber => Guess::Double,
-            Kind::Number => {
-                let value = value();
-                let is_whole = !value.contains(['.', 'e', 'E']);
-                if is_whole && value.parse::<i64>().is_ok() {
-                    return Guess::Long;
+            Kind::Number => match self.values.number_type(&value()) {
+                Some(data_type) => Guess::of_plain(&data_type),
+                None => {
+                    *self.typeless = Some(value().into_owned());
+                    Guess::Double
                 }
-                let decimal =
-                    (is_whole || self.reading.prefers_decimal).then(|| Decimal::read(&value)).flatten();
-                Guess::of_decimal(decimal).unwrap_or(Guess::Double)
-            }
-            Kind::Text { .. } => {
-                let value = value();
-                let (reading, patterns) = (&self.reading, &self.reading.patterns);
-                let decimal =
-                    reading.prefers_decimal.then(|| Guess::of_decimal(patterns.locale.decimal(&value)));
-                match decimal.flatten() {
-                    _ if value.is_empty() => Guess::Null,
-                    Some(decimal) => decimal,
-                    None if !reading.infers_timestamp => Guess::Text,
-                    None if patterns.infers_ntz && self.clock.is_timestamp(&value) => Guess::TimestampNtz,
-                    None if self.clock.is_instant(&value) => Guess::Timestamp,
-                    None => Guess::Text,
-                }
-            }
+            },
+            Kind::Text { .. } => Guess::of_plain(&self.values.text_type(&value())),
             Kind::Array => {
                 let mut element = Guess::Null;
                 self.add_array(at, &mut element);
@@ -345,14 +354,14 @@ impl Parser for SchemaInference {
     fn read(&mut self, text: &[u8], last: bool) -> Result<usize> {
         if self.reading.multi_line {
             if last {
-                self.record(&lossy(text));
+                self.record(str::from_utf8(text).map_err(|_| text));
             }
             return Ok(if last { text.len() } else { 0 });
         }
         let separator = self.reading.line_separator.clone();
         let (block, mut at) = (Block::new(text), 0);
         while let Some(line) = rows::line(text, at, last, separator.as_deref()) {
-            self.record(&block.text(line.start..line.end));
+            self.record(block.checked(line.start..line.end));
             at = line.next;
         }
         Ok(at)

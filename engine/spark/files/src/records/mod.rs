@@ -1,9 +1,11 @@
 //! XML files and Hive's text files. They are cut into records here, and a [`RecordCodec`] does the rest.
 
 mod read;
+mod xml_document;
 mod xml_tags;
 
 pub use read::RecordReader;
+pub use xml_document::XmlDocument;
 
 use crate::{Files, options};
 use arrow::array::{ArrayRef, RecordBatch, StringArray};
@@ -22,7 +24,10 @@ pub struct RecordOptions {
     pub codec: RecordCodec,
     pub encoding: String,
     pub ignored: IgnoredFiles,
-    corrupt_column: String,
+    pub corrupt_column: String,
+    /// Whether an XML file is parsed as a whole, as since Spark 4.1, and not row by row.
+    #[serde(default)]
+    pub is_one_document: bool,
     /// So many lines at the start and at the end of each file are no rows.
     pub header_lines: usize,
     pub footer_lines: usize,
@@ -81,6 +86,8 @@ impl RecordOptions {
             encoding: options::encoding(given, default_encoding)?,
             ignored: options::ignored_files(given, files)?,
             corrupt_column,
+            is_one_document: format == RecordFormat::Xml
+                && !files.flag("spark.sql.legacy.useLegacyXMLParser", false),
             header_lines: lines(HEADER_LINES)?,
             footer_lines: lines(FOOTER_LINES)?,
         })

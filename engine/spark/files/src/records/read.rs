@@ -154,7 +154,7 @@ impl RecordReader {
     }
 }
 
-fn declared_charset(text: &[u8]) -> Option<Charset> {
+pub(super) fn declared_charset(text: &[u8]) -> Option<Charset> {
     let declaration = text.strip_prefix(b"<?xml")?.split(|byte| *byte == b'>').next()?;
     let name = str::from_utf8(declaration).ok()?.split_once("encoding")?.1.split(['"', '\'']).nth(1)?;
     Charset::named(name).ok().filter(|charset| charset.has_plain_breaks() && *charset != Charset::Utf8)

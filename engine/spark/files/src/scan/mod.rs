@@ -358,6 +358,7 @@ impl Reader<'_> {
         let Some(csv::FirstRecord { text: record, names, .. }) = first else {
             return Ok((content, Vec::new()));
         };
+        reading.patterns.clock().check_timestamp_patterns()?;
         let types = match options::flag(self.options, "inferschema", false)? {
             true => {
                 let first = reading.header.then_some(record);
@@ -391,6 +392,7 @@ impl Reader<'_> {
                 vec![Field::new(name, DataType::Variant, true)]
             }
             None => {
+                reading.rules.patterns.clock().check_timestamp_patterns()?;
                 let mut all = json::InferredSchema::default();
                 let look = Format::JsonTypes(Arc::clone(&reading));
                 self.look::<json::InferredSchema>(look).await?.into_iter().for_each(|seen| all.merge(seen));
@@ -429,7 +431,7 @@ impl Reader<'_> {
 
         let mut inferred = XmlSchema(DataType::Null);
         for seen in self.look::<String>(Format::XmlTypes(Arc::clone(&options))).await? {
-            inferred.merge(DataType::from_json(&seen)?, &options.codec);
+            inferred.merge(DataType::from_json(&seen)?, &options.codec).map_err(failed)?;
         }
         let columns = inferred.columns();
         check_names(&columns, self.files.session.case_sensitive)?;
@@ -459,6 +461,8 @@ impl Reader<'_> {
         is_declared: bool,
         unlisted: Option<CatalogPartitions>,
     ) -> Result<Scan, Condition> {
+        columns.iter().try_for_each(Field::check_collations)?;
+
         let partitions = &self.found.partition_columns;
         let same = |one: &Field, other: &Field| match self.files.session.case_sensitive {
             true => one.name == other.name,

@@ -3,6 +3,7 @@
 use super::catalog_partitions::CatalogPartitions;
 use super::partitions::FixedSplits;
 use super::{FileIndex, SCHEMAS_AT_ONCE, failed, parquet, views};
+use crate::options::raised;
 use crate::place::{self, Found};
 use crate::text::Format;
 use crate::typed::Typed;
@@ -38,6 +39,7 @@ use firesteel_operators::file_lists::FileList;
 use firesteel_operators::{PARTITION_COLUMN, PrunableFiles, SPLIT_COLUMN};
 use firesteel_sources::file_counts::{self, ScannedFiles};
 use firesteel_sources::files::source::{FileReader, ReaderSource};
+use firesteel_sources::invalid_utf8;
 use firesteel_spark_functions::arrow_type;
 use firesteel_spark_tree::{Condition, Field, SqlConf};
 use futures::future::try_join_all;
@@ -301,6 +303,24 @@ impl FilesTable {
         Ok(ScalarValue::Struct(Arc::new(StructArray::try_new(FILE_FIELDS.clone(), values, None)?)))
     }
 
+    /// Only the columns that a query reads can make a record malformed, so this one alone would find none.
+    fn refuse_only_corrupt_records(&self, projection: Option<&Vec<usize>>) -> Result<()> {
+        let Content::Text(format) = &self.content else { return Ok(()) };
+        let fields = self.table.file_schema().fields().iter().enumerate();
+        let mut read = fields.filter(|(at, _)| projection.is_none_or(|columns| columns.contains(at)));
+        let (Some((_, only)), None) = (read.next(), read.next()) else { return Ok(()) };
+        if format.corrupt_column() != Some(only.name().as_str()) {
+            return Ok(());
+        }
+
+        let message = format!(
+            "a query of CSV, JSON or XML files cannot read only the column {}. Select another column too, or cache() \
+             the DataFrame first. If it has no other, its records may span lines: read them with multiLine=true",
+            only.name()
+        );
+        Err(raised(Condition::new("UNSUPPORTED_FEATURE.QUERY_ONLY_CORRUPT_RECORD_COLUMN", "0A000", message)))
+    }
+
     /// Whether the directories alone decide a filter.
     fn is_decided(&self, filter: &Expr) -> bool {
         let partitions = self.directories();
@@ -467,8 +487,13 @@ impl TableProvider for FilesTable {
         // A comparison may keep another filter from rows that it would fail for. Then both stay together in the plan.
         let may_fail = |part: &Expr| Ok(matches!(part, Expr::ScalarFunction(_) | Expr::Cast(_)));
         let guards = filters.iter().any(|filter| filter.exists(may_fail).unwrap_or(true));
+        let has_invalid_bytes = |part: &Expr| {
+            Ok(part.as_literal().and_then(|value| value.try_as_str()?).is_some_and(invalid_utf8::is_escaped))
+        };
         let support = |filter: &&Expr| match (self.is_decided(filter), &self.content) {
             (true, _) => TableProviderFilterPushDown::Exact,
+            // Statistics order such a string by its bytes, and queries by their escapes.
+            _ if filter.exists(has_invalid_bytes).unwrap_or(true) => TableProviderFilterPushDown::Unsupported,
             (false, Content::Parquet(_))
                 if !guards && views::compares_text(filter, self.table.file_schema()) =>
             {
@@ -488,6 +513,7 @@ impl TableProvider for FilesTable {
         filters: &[Expr],
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
+        self.refuse_only_corrupt_records(projection)?;
         if self.unlisted.is_some() {
             let mut scans = Vec::new();
             for table in self.listed(session, filters).await? {

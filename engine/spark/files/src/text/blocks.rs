@@ -177,6 +177,7 @@ impl State {
             }
             if std::mem::take(&mut self.is_start) && self.text.starts_with(MARK) {
                 self.text.drain(..MARK.len());
+                self.parser.note_mark();
                 self.at += MARK.len() as u64;
             }
             if self.passes_line {

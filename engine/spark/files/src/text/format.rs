@@ -1,7 +1,7 @@
 //! What a scan of text files reads them as.
 
 use super::{Charset, blocks, lines};
-use crate::records::{RecordOptions, RecordReader};
+use crate::records::{RecordOptions, RecordReader, XmlDocument};
 use crate::rows::Parser;
 use crate::typed::{Part, Typed};
 use crate::{csv, excel, json};
@@ -121,6 +121,16 @@ impl Format {
         }
     }
 
+    /// The name of the column for malformed records, where the format has one.
+    pub fn corrupt_column(&self) -> Option<&str> {
+        match self {
+            Self::Csv(reading) => Some(&reading.corrupt),
+            Self::Json(reading) => Some(&reading.corrupt),
+            Self::Records(options) if options.is_xml() => Some(&options.corrupt_column),
+            _ => None,
+        }
+    }
+
     fn ignored(&self) -> IgnoredFiles {
         match self {
             Self::Csv(reading) | Self::CsvTypes { reading, .. } => reading.ignored,
@@ -156,6 +166,14 @@ impl Format {
             }
             Self::Json(reading) => {
                 Box::new(json::Reader::new(Arc::clone(reading), Arc::new(file.project(wanted)?), batch_size)?)
+            }
+            Self::Records(options) if options.is_one_document => Box::new(XmlDocument::of_rows(
+                Arc::clone(options),
+                Arc::new(file.project(wanted)?),
+                batch_size,
+            )),
+            Self::XmlTypes(options) if options.is_one_document => {
+                Box::new(XmlDocument::of_types(Arc::clone(options)))
             }
             Self::Records(options) => {
                 Box::new(RecordReader::of_rows(Arc::clone(options), file, wanted, batch_size, name_at_start)?)

@@ -1,13 +1,14 @@
 //! Files of plain text: each line is a row, or each file.
 
 use crate::Files;
-use crate::columns::Column;
 use crate::options::{self, Mode, flag};
 use crate::rows::{self, Parser, Rows};
 use arrow::datatypes::SchemaRef;
 use arrow::record_batch::RecordBatch;
 use datafusion::error::Result;
 use firesteel_sources::files::ignored::IgnoredFiles;
+use firesteel_sources::invalid_utf8;
+use firesteel_spark_functions::formats::columns::Column;
 use firesteel_spark_tree::{Condition, Options};
 use serde::{Deserialize, Serialize};
 
@@ -44,7 +45,7 @@ impl Reader {
     fn add(&mut self, line: &[u8]) -> Result<()> {
         for column in &mut self.rows.fields.columns {
             match column {
-                Column::Text(values) => values.append_value(String::from_utf8_lossy(line)),
+                Column::Text(values) => values.append_value(invalid_utf8::escape(line)),
                 other => other.null()?,
             }
         }

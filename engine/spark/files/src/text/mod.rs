@@ -6,6 +6,6 @@ mod format;
 mod lines;
 
 pub use blocks::{begin, skipped};
-pub use charset::Charset;
+pub use charset::{Charset, Decoder};
 pub use format::Format;
 pub use lines::TextReadOptions;

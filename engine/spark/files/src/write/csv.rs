@@ -3,7 +3,7 @@
 use super::values::{formatter, type_at};
 use crate::Files;
 use crate::options::{flag, invalid, line_separator};
-use crate::patterns::Patterns;
+use crate::patterns::{self, Patterns};
 use arrow::datatypes::Schema;
 use arrow::record_batch::RecordBatch;
 use datafusion::error::Result;
@@ -36,7 +36,7 @@ impl Writing {
             quoting: CsvQuoting::of(options)?,
             header: flag(options, "header", false)?,
             line_end: line_separator(options)?.unwrap_or_else(|| "\n".to_owned()),
-            patterns: Patterns::of(options, files, None)?,
+            patterns: patterns::given(options, files)?,
             quotes_null: files.flag("spark.sql.legacy.nullValueWrittenAsQuotedEmptyStringCsv", false)
                 && options.get("nullvalue").is_none_or(String::is_empty),
             extension,

@@ -3,7 +3,7 @@
 use super::values::{Formatter, formatter, type_at};
 use crate::Files;
 use crate::options::{flag, line_separator};
-use crate::patterns::{Clock, Patterns};
+use crate::patterns::{self, Clock, Patterns};
 use arrow::array::{Array, ArrayRef, AsArray, StructArray};
 use arrow::buffer::NullBuffer;
 use arrow::datatypes::DataType as Arrow;
@@ -39,7 +39,7 @@ impl Writing {
         Ok(Self {
             ignores_nulls: flag(options, "ignorenullfields", ignores_nulls)?,
             line_end: line_separator(options)?.unwrap_or_else(|| "\n".to_owned()),
-            patterns: Patterns::of(options, files, None)?,
+            patterns: patterns::given(options, files)?,
             is_ascii: flag(options, "writenonasciicharacterascodepoint", false)?,
             is_pretty: flag(options, "pretty", false)?,
             sorts_keys: flag(options, "sortkeys", false)?,

@@ -16,6 +16,7 @@ mod quantiles;
 mod sets;
 mod sketched;
 mod windows;
+pub(crate) mod zoned_frames;
 
 pub(crate) use accumulators::fold_of;
 pub(crate) use windows::window;
@@ -156,7 +157,7 @@ fn windowed(
     distinct: bool,
 ) -> Expr {
     let ordered = (!over.order_by.is_empty()).then_some(false);
-    Expr::WindowFunction(Box::new(WindowFunction {
+    let call = WindowFunction {
         fun,
         params: WindowFunctionParams {
             args,
@@ -167,6 +168,10 @@ fn windowed(
             null_treatment,
             distinct,
         },
+    };
+    Expr::WindowFunction(Box::new(match &over.zoned_bounds {
+        Some(bounds) => zoned_frames::with_bounds(call, bounds),
+        None => call,
     }))
 }
 

@@ -40,7 +40,7 @@ fn options(function: &str, value: Option<&Typed>, session: &Session) -> Result<O
     if let Some(name) = unsupported {
         return Err(Condition::unsupported(format!("the option `{name}` of `{function}`")));
     }
-    if function.starts_with("from")
+    if (function.starts_with("from") || function == "schema_of_xml")
         && options.get("mode").is_some_and(|mode| mode.eq_ignore_ascii_case("dropmalformed"))
     {
         let message = format!("`{function}` has the modes PERMISSIVE and FAILFAST");

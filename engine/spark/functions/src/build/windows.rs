@@ -50,6 +50,10 @@ pub(crate) fn time_window(arguments: Vec<Typed>, session: &Session) -> Built {
         let message = "a window is longer than nothing, and slides by no more than its length";
         return Err(Condition::new("DATATYPE_MISMATCH.PARAMETER_CONSTRAINT_VIOLATION", "42K09", message));
     }
+    if start.unsigned_abs() >= slide.unsigned_abs() {
+        let message = "the start of a window is shifted by less than its slide";
+        return Err(Condition::new("DATATYPE_MISMATCH.PARAMETER_CONSTRAINT_VIOLATION", "42K09", message));
+    }
     // A window of an earlier aggregation stands for its last instant.
     let is_window = matches!(time.data_type, DataType::Struct(_));
     let time =

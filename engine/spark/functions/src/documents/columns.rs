@@ -3,7 +3,7 @@
 use super::options::DocumentOptions;
 use crate::call::Call;
 use crate::cast::parse_decimal;
-use crate::error::{Result, engine, runtime};
+use crate::error::{Result, engine};
 use crate::formats::{locale::Locale, numbers};
 use crate::json::Json;
 use crate::kernels::encoding::{from_base64, to_base64};
@@ -64,11 +64,8 @@ fn converted(
     let values: Vec<Option<&Json>> = parsed.iter().map(|(json, _)| json.as_ref()).collect();
     let (array, fits) = Columns { options, units: options.units.iter() }.column(&values, result)?;
     let malformed = |row: usize| texts[row].filter(|_| !parsed[row].1 || fits[row] != Fit::Whole);
-    let fails_fast = options.text("mode").is_some_and(|mode| mode.eq_ignore_ascii_case("failfast"));
-    if let Some(record) = (0..texts.len()).filter(|_| fails_fast).find_map(malformed) {
-        let message = format!("{record} does not fit this schema");
-        let condition = runtime("MALFORMED_RECORD_IN_PARSING.WITHOUT_SUGGESTION", "22023", message);
-        return Err(condition.with("badRecord", record).with("failFastMode", "FAILFAST").into());
+    if let Some(record) = (0..texts.len()).filter(|_| options.fails_fast()).find_map(malformed) {
+        return Err(super::results::malformed(record));
     }
     let Some(rows) = array.as_struct_opt() else { return Ok(array) };
     let corrupt = rows
@@ -238,7 +235,7 @@ impl Columns<'_> {
                 let locale = Locale::of(&options.all);
                 let found = values.iter().map(|value| match value {
                     Some(Json::Number(digits)) => parse_decimal(digits, *precision, *scale).ok(),
-                    Some(Json::Text(text)) => locale.decimal(text)?.fit(*precision, *scale),
+                    Some(Json::Text(text)) => locale.fitted(text, *precision, *scale),
                     _ => None,
                 });
                 Arc::new(found.collect::<Decimal128Array>().with_precision_and_scale(*precision, *scale)?)

@@ -1,91 +1,97 @@
 //! `from_csv`, `to_csv`, `schema_of_csv`
 
-use super::columns::{records, scalar};
-use super::infer::{decimal_type, text_type};
 use super::options::DocumentOptions;
+use super::results::{Added, corrupt_field, each_record};
 use super::values::{Shape, Values, Writer};
 use crate::call::{Call, rows};
 use crate::error::{Result, engine};
+use crate::formats::bytes::Block;
+use crate::formats::columns::Column;
 use crate::formats::csv::{Breaks, Tokens};
 use crate::formats::csv_quoting::CsvQuoting;
+use crate::formats::csv_values::{CsvValues, Guess, NonFiniteWords};
 use crate::formats::options::Dialect;
-use crate::json::Json;
 use arrow::array::ArrayRef;
-use arrow::datatypes::{DataType, FieldRef};
-use firesteel_spark_tree::DataType as Spark;
 
 struct LineReader<'a> {
     dialect: Dialect,
-    options: &'a DocumentOptions,
-    tokens: Tokens,
+    values: CsvValues,
+    null: &'a str,
+    empty: &'a str,
 }
 
 impl<'a> LineReader<'a> {
     fn new(options: &'a DocumentOptions) -> Result<Self> {
-        Ok(Self { dialect: Dialect::of(&options.all, false)?, options, tokens: Tokens::default() })
+        let patterns = options.patterns()?.for_csv(&options.all, None)?;
+        Ok(Self {
+            dialect: Dialect::of(&options.all, false)?,
+            values: CsvValues::new(patterns, NonFiniteWords::of(&options.all)),
+            null: options.text("nullvalue").unwrap_or_default(),
+            empty: options.text("emptyvalue").unwrap_or_default(),
+        })
     }
 
-    /// The values of a line; `None` is NULL.
-    fn values(&mut self, line: &str) -> Vec<Option<String>> {
-        if self.dialect.comment.is_some() && self.dialect.comment == line.bytes().next() {
-            return Vec::new();
+    /// Returns how many values the line has. An empty one and a comment have none.
+    fn split(&self, line: &str, tokens: &mut Tokens) -> usize {
+        if line.is_empty() || self.dialect.comment == line.bytes().next() {
+            return 0;
         }
-        self.dialect.record(line.as_bytes(), 0, Breaks::None, &mut self.tokens);
-        let [null, empty] =
-            ["nullvalue", "emptyvalue"].map(|name| self.options.text(name).unwrap_or_default());
-        let values = self.tokens.iter(line.as_bytes()).map(|token| {
-            let text = match token.text {
-                [] if token.is_quoted => empty.into(),
-                [] => null.into(),
-                text => String::from_utf8_lossy(text),
-            };
-            (text != null).then(|| text.into_owned())
-        });
-        values.collect()
+        self.dialect.record(line.as_bytes(), 0, Breaks::None, tokens);
+        tokens.len()
     }
-}
 
-/// The number that a word such as `Inf` stands for.
-fn special_number(text: &str, options: &DocumentOptions) -> Option<Json<'static>> {
-    let words = [("nanvalue", "NaN", "NaN"), ("positiveinf", "Inf", "inf"), ("negativeinf", "-Inf", "-inf")];
-    let found = words.iter().find(|(name, default, _)| options.text(name).unwrap_or(default) == text);
-    found.map(|(.., number)| Json::Number((*number).into()))
+    /// `None` is NULL.
+    fn value<'v>(
+        &'v self,
+        line: Block<'v>,
+        tokens: &'v Tokens,
+        at: usize,
+        spare: &'v mut String,
+    ) -> Option<&'v str> {
+        tokens.text(line, at, self.empty, spare).filter(|text| *text != self.null)
+    }
 }
 
 pub(crate) fn from_csv(call: &Call<'_>) -> Result<ArrayRef> {
-    let DataType::Struct(fields) = call.result else { return Err(engine("from_csv gives a struct")) };
     let options = DocumentOptions::of(call)?;
-    let mut reader = LineReader::new(&options)?;
-    let fields: Vec<&FieldRef> =
-        fields.iter().filter(|field| field.name() != options.corrupt_column()).collect();
-    let value = |(field, text): (&&FieldRef, Option<String>)| {
-        let (text, data_type) = (text?, field.data_type());
-        let special = if data_type.is_floating() { special_number(&text, &options) } else { None };
-        Some((field.name().clone().into(), special.unwrap_or_else(|| scalar(text, data_type))))
-    };
-    records(call, &options, |text| {
-        let values = reader.values(text);
-        let has_all = values.len() == fields.len();
-        (Some(Json::Object(fields.iter().zip(values).filter_map(value).collect())), has_all)
+    let (reader, corrupt) = (LineReader::new(&options)?, corrupt_field(call.result, &options));
+
+    let (mut tokens, mut spare) = (Tokens::default(), String::new());
+    each_record(call, &options, |text, column| {
+        let Column::Struct(row) = column else { return Err(engine("from_csv gives a struct")) };
+        let (line, count) = (Block::new(text.as_bytes()), reader.split(text, &mut tokens));
+        let mut fits = count + usize::from(corrupt.is_some()) == row.fields.columns.len();
+
+        let fields = row.fields.columns.iter_mut().enumerate().filter(|(at, _)| Some(*at) != corrupt);
+        for (at, (_, field)) in fields.enumerate() {
+            match reader.value(line, &tokens, at, &mut spare).filter(|_| at < count) {
+                Some(value) => fits &= reader.values.add(field, value)?,
+                None => field.null()?,
+            }
+        }
+        Ok(if count == 0 && !fits { Added::Blank } else { Added::Value { fits } })
     })
 }
 
 pub(crate) fn schema_of_csv(call: &Call<'_>) -> Result<ArrayRef> {
     let options = DocumentOptions::of(call)?;
-    let mut reader = LineReader::new(&options)?;
-    let type_of = |text: &str| match decimal_type(text) {
-        _ if text.parse::<i32>().is_ok() => Ok(Spark::Integer),
-        _ if text.parse::<i64>().is_ok() => Ok(Spark::Long),
-        Some(decimal) if !text.contains(['.', 'e', 'E']) => Ok(decimal),
-        _ if special_number(text, &options).is_some() => Ok(Spark::Double),
-        _ => text_type(text, &options),
-    };
-    rows!(call.texts, |line: text| {
-        let mut fields = Vec::new();
-        for (at, text) in reader.values(line).into_iter().enumerate() {
-            fields.push(format!("_c{at}: {}", text.as_deref().map_or(Ok(Spark::String), type_of)?.sql()));
+    let reader = LineReader::new(&options)?;
+    options.patterns()?.clock().check_timestamp_patterns()?;
+
+    let (mut tokens, mut spare) = (Tokens::default(), String::new());
+    rows!(call.texts, |text: text| {
+        let (line, count) = (Block::new(text.as_bytes()), reader.split(text, &mut tokens));
+        if count == 0 {
+            let message = "`schema_of_csv` needs a record, and has an empty line or a comment";
+            return Err(crate::formats::options::invalid(message).into());
         }
-        Ok(Some(format!("STRUCT<{}>", fields.join(", "))))
+
+        let fields = (0..count).map(|at| {
+            let value = reader.value(line, &tokens, at, &mut spare).filter(|value| !value.is_empty());
+            let guess = value.map_or(Guess::Text, |value| reader.values.widened(Guess::Nothing, value));
+            format!("_c{at}: {}", guess.data_type().sql())
+        });
+        Ok(Some(format!("STRUCT<{}>", Vec::from_iter(fields).join(", "))))
     })
 }
 

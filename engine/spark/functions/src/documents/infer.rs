@@ -3,10 +3,9 @@
 use super::options::DocumentOptions;
 use crate::coerce::{as_decimal, is_integral, is_number};
 use crate::error::Result;
-use crate::formats::numbers::{self, Decimal};
+use crate::formats::numbers::Decimal;
 use crate::formats::tape::Grammar;
 use crate::json::Json;
-use crate::time::parse;
 use firesteel_spark_tree::{DataType, Field};
 
 /// The type of a document; `scalar` gives those of its numbers, texts and booleans. Where there is only NULL, it is `Null`.
@@ -122,7 +121,8 @@ pub(super) fn canonical(data_type: DataType, drops_nulls: bool) -> Option<DataTy
         DataType::Struct(fields) => {
             let kept =
                 |field: Field| Some(Field::new(field.name, canonical(field.data_type, drops_nulls)?, true));
-            let fields: Vec<_> = fields.into_iter().filter_map(kept).collect();
+            let fields: Vec<_> =
+                fields.into_iter().filter(|field| !field.name.is_empty()).filter_map(kept).collect();
             (!fields.is_empty()).then_some(DataType::Struct(fields))
         }
         other => Some(other),
@@ -135,28 +135,4 @@ pub(super) fn decimal_type(text: &str) -> Option<DataType> {
     let scale = decimal.scale.max(0).unsigned_abs();
     let precision = decimal.precision().saturating_add(decimal.scale.min(0).unsigned_abs()).max(scale);
     (precision <= 38).then_some(DataType::Decimal { precision: precision as u8, scale: scale as i8 })
-}
-
-pub(super) fn timestamp_type(text: &str, options: &DocumentOptions) -> Result<Option<DataType>> {
-    if options.flag("preferstimestampntz", false)? && options.read_timestamp_ntz(text)?.is_some() {
-        return Ok(Some(DataType::TimestampNtz));
-    }
-    Ok(options.read_timestamp(text)?.map(|_| DataType::Timestamp))
-}
-
-/// The type of a value of CSV or XML that is no whole number.
-pub(super) fn text_type(text: &str, options: &DocumentOptions) -> Result<DataType> {
-    let is_date = || match options.text("dateformat") {
-        Some(_) => options.read_date(text).map(|days| days.is_some()),
-        None => Ok(text.len() == 10 && parse::date(text).is_some()),
-    };
-    Ok(if numbers::double(text).is_some() {
-        DataType::Double
-    } else if text.eq_ignore_ascii_case("true") || text.eq_ignore_ascii_case("false") {
-        DataType::Boolean
-    } else if options.flag("preferdate", true)? && is_date()? {
-        DataType::Date
-    } else {
-        timestamp_type(text, options)?.unwrap_or(DataType::String)
-    })
 }

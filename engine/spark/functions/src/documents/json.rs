@@ -1,12 +1,14 @@
 //! `from_json`, `to_json`, `schema_of_json`
 
-use super::columns::records;
-use super::infer::{RAW_FIELDS, canonical, decimal_type, raw_fields, timestamp_type, type_of};
+use super::infer::{RAW_FIELDS, canonical, raw_fields, type_of};
 use super::options::DocumentOptions;
+use super::results::{Added, corrupt_field, each_record};
 use super::values::{Shape, Values, Writer};
 use crate::call::{Call, rows};
 use crate::error::{Result, runtime};
-use crate::formats::tape::{Grammar, Tape};
+use crate::formats::columns::Column;
+use crate::formats::json_values::{JsonRules, JsonValues, Outcome, Parsed, negative_scale};
+use crate::formats::tape::{Kind, Tape};
 use crate::json::{Json, as_ascii, quote, quote_unless_finite, quoted};
 use crate::kernels::encoding::to_base64;
 use arrow::array::{ArrayRef, AsArray};
@@ -16,65 +18,105 @@ use firesteel_spark_tree::DataType as Spark;
 /// With this option `from_json` gives the elements of an array as JSON texts, with all their digits.
 pub const RAW_ELEMENTS: &str = "firesteel raw elements";
 
+fn json_values(options: &DocumentOptions) -> Result<JsonValues> {
+    let rules = JsonRules::of(&options.all, options.patterns()?.for_json(&options.all, None)?)?;
+    Ok(JsonValues::new(JsonRules { allows_empty_text: options.flag("allowsemptytext", false)?, ..rules }))
+}
+
 /// A text that is no JSON gives a struct of NULLs, and one of spaces alone gives NULL.
 pub(crate) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
     let options = DocumentOptions::of(call)?;
-    let grammar = Grammar::of(&options.all)?;
-    let (mut tape, variant_column) = (Tape::default(), options.text("singlevariantcolumn"));
-    let gives_variant = crate::variant::is_variant(call.result);
-    let gives_raw_elements = options.flag(RAW_ELEMENTS, false)?;
-    records(call, &options, |text| {
-        if text.trim().is_empty() {
-            return (None, true);
+    let values = json_values(&options)?;
+    let grammar = values.rules.grammar;
+    let root = Root {
+        corrupt: corrupt_field(call.result, &options),
+        variant_column: options.text("singlevariantcolumn"),
+        has_raw_elements: options.flag(RAW_ELEMENTS, false)?,
+        values: &values,
+    };
+
+    let mut tape = Tape::default();
+    each_record(call, &options, |text, column| {
+        if grammar.is_blank(text.as_bytes()) {
+            return Ok(Added::Null);
         }
-        let json = tape.read(text.as_bytes(), 0, grammar).and_then(|_| Json::of_tape(&tape, text, 0));
-        let is_whole = json.is_some();
-        match (json, variant_column, call.result) {
-            (json, ..) if gives_variant => (json, is_whole),
-            (Some(Json::List(elements)), ..) if gives_raw_elements => {
-                let texts = elements.iter().map(|element| Json::Text(element.exact_text().into()));
-                (Some(Json::List(texts.collect())), true)
-            }
-            (Some(json), Some(column), _) => (Some(Json::Object(vec![(column.into(), json)])), true),
-            // One object may stand for an array of one.
-            (Some(object @ Json::Object(_)), _, DataType::List(item))
-                if matches!(item.data_type(), DataType::Struct(_)) =>
-            {
-                (Some(Json::List(vec![object])), true)
-            }
-            (Some(object @ Json::Object(_)), ..) => (Some(object), true),
-            (_, _, DataType::Struct(_)) => (Some(Json::Object(Vec::new())), false),
-            (json, ..) => (json, is_whole),
+        if tape.read(text.as_bytes(), 0, grammar).is_some() {
+            return Ok(Added::Value { fits: root.add(Some(Parsed { text, tape: &tape }), column)? });
         }
+
+        let sound =
+            root.variant_column.is_none().then(|| values.recover(text.as_bytes(), call.result)).flatten();
+        let sound = sound.filter(|sound| tape.read(sound.as_bytes(), 0, grammar).is_some());
+        root.add(sound.as_deref().map(|text| Parsed { text, tape: &tape }), column)?;
+        Ok(Added::Value { fits: false })
     })
+}
+
+/// Adds whole documents to the result of `from_json`.
+struct Root<'a> {
+    values: &'a JsonValues,
+    corrupt: Option<usize>,
+    variant_column: Option<&'a str>,
+    has_raw_elements: bool,
+}
+
+impl Root<'_> {
+    /// Returns whether the document fits.
+    fn add(&self, json: Option<Parsed<'_>>, column: &mut Column) -> Result<bool> {
+        let outcome = match (json.map(|json| (json, json.tape.nodes[0].kind)), column) {
+            (root, Column::Struct(row)) if !row.is_variant => {
+                let variant = self.variant_column.and_then(|name| row.fields.places.get(name)).copied();
+                match (root, variant) {
+                    (Some((json, _)), Some(at)) => {
+                        self.values.add_or_null(json, &mut row.fields.columns[at], 0)?
+                    }
+                    (Some((json, Kind::Object)), None) => {
+                        return Ok(self.values.fields(json, &mut row.fields, 0, self.corrupt)?);
+                    }
+                    _ => row.fields.nulls(self.corrupt).map(|()| Outcome::No)?,
+                }
+            }
+            (Some((json, Kind::Array)), Column::List(list)) if self.has_raw_elements => {
+                let Column::Text(texts) = list.elements.as_mut() else {
+                    return Ok(list.close(false).map(|()| false)?);
+                };
+                let elements = json.tape.inside(0).map(|at| Json::of_tape(json.tape, json.text, at));
+                texts.extend(elements.map(|element| element.map(|element| element.exact_text())));
+                list.close(true).map(|()| Outcome::Fits)?
+            }
+            // One object may stand for an array of one.
+            (Some((json, Kind::Object)), Column::List(list))
+                if matches!(*list.elements, Column::Struct(_)) =>
+            {
+                self.values.elements(json, list, std::iter::once(0))?
+            }
+            (Some((_, Kind::Null)), column @ (Column::List(_) | Column::Map(_))) | (None, column) => {
+                column.null().map(|()| Outcome::No)?
+            }
+            (Some((json, _)), column) => self.values.add_or_null(json, column, 0)?,
+        };
+        Ok(outcome == Outcome::Fits)
+    }
 }
 
 pub(crate) fn schema_of_json(call: &Call<'_>) -> Result<ArrayRef> {
     let options = DocumentOptions::of(call)?;
-    let (grammar, drops_nulls) = (Grammar::of(&options.all)?, options.flag("dropfieldifallnull", false)?);
-    let (prefers_decimal, infers_timestamp) =
-        (options.flag("prefersdecimal", false)?, options.flag("infertimestamp", false)?);
-    let is_all_text = options.flag("primitivesasstring", false)?;
+    let values = json_values(&options)?;
+    let (grammar, drops_nulls) = (values.rules.grammar, options.flag("dropfieldifallnull", false)?);
+    values.rules.patterns.clock().check_timestamp_patterns()?;
     let gives_raw_fields = options.flag(RAW_FIELDS, false)?;
     let scalar = |json: &Json| -> Result<Spark> {
         Ok(match json {
-            Json::Text(text) if text.is_empty() => Spark::Null,
-            Json::Text(text) => match decimal_type(&text.replace(',', "")).filter(|_| prefers_decimal) {
-                Some(decimal) => decimal,
-                None if infers_timestamp => timestamp_type(text, &options)?.unwrap_or(Spark::String),
-                None => Spark::String,
-            },
-            _ if is_all_text => Spark::String,
-            Json::Number(digits) if digits.parse::<i64>().is_ok() => Spark::Long,
-            Json::Number(digits) if digits.contains(['.', 'e', 'E']) && !prefers_decimal => Spark::Double,
-            Json::Number(digits) => decimal_type(digits).unwrap_or(Spark::Double),
+            Json::Text(text) => values.text_type(text),
+            _ if values.rules.primitives_as_text => Spark::String,
+            Json::Number(digits) => values.number_type(digits).ok_or_else(|| negative_scale(digits))?,
             _ => Spark::Boolean,
         })
     };
     rows!(call.texts, |text: text| {
         let json = Json::parse_first(text, grammar)
             .map(|(json, _)| json)
-            .or(text.trim().is_empty().then_some(Json::Null));
+            .or(grammar.is_blank(text.as_bytes()).then_some(Json::Null));
         if gives_raw_fields
             && let Some(fields) =
                 raw_fields(json.as_ref().map(|json| type_of(json, &scalar)).transpose()?, &options)

@@ -2,6 +2,7 @@
 
 use crate::call::Call;
 use crate::error::{Result, engine};
+use crate::formats::clock::Patterns;
 use crate::formats::options::flag;
 use crate::time::interval::Units;
 use crate::time::pattern::{ParserPolicy, Pattern};
@@ -49,6 +50,17 @@ impl DocumentOptions {
             has_fallback: flag(&all, "enabledatetimeparsingfallback", policy == ParserPolicy::Legacy)?,
             all,
         })
+    }
+
+    /// The patterns as they are given.
+    pub fn patterns(&self) -> Result<Patterns> {
+        let now = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as i64;
+        let patterns = Patterns::of(&self.all, self.zone_id.clone(), now, self.policy);
+        Ok(Patterns { infers_ntz: self.flag("preferstimestampntz", false)?, ..patterns })
+    }
+
+    pub fn fails_fast(&self) -> bool {
+        self.text("mode").is_some_and(|mode| mode.eq_ignore_ascii_case("failfast"))
     }
 
     pub fn text(&self, name: &str) -> Option<&str> {

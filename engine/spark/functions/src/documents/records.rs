@@ -2,7 +2,8 @@
 
 use super::infer::canonical;
 use super::options::DocumentOptions;
-use super::{hive_text, xml, xml_infer};
+use super::xml_infer::XmlTypes;
+use super::{hive_text, xml};
 use crate::call::{Call, Column};
 use crate::time::pattern::ParserPolicy;
 use arrow::array::{ArrayRef, AsArray, StringArray, StructArray};
@@ -54,6 +55,10 @@ impl RecordCodec {
         }
     }
 
+    pub(super) fn document_options(&self) -> Result<DocumentOptions> {
+        Ok(DocumentOptions::of(&self.call(Arc::new(StringArray::new_null(0)), &Arrow::Utf8))?)
+    }
+
     pub fn parse(&self, records: StringArray, columns: Fields) -> Result<StructArray> {
         let result = Arrow::Struct(columns);
         let call = self.call(Arc::new(records), &result);
@@ -86,27 +91,21 @@ pub struct XmlSchema(pub DataType);
 
 impl XmlSchema {
     pub fn add_records(&mut self, records: &StringArray, codec: &RecordCodec) -> Result<()> {
-        let options = DocumentOptions::of(&codec.call(Arc::new(records.clone()), &Arrow::Utf8))?;
-        let keeps_malformed =
-            options.text("mode").is_none_or(|mode| !mode.eq_ignore_ascii_case("dropmalformed"));
-        let corrupt = || {
-            Vec::from_iter(
-                keeps_malformed.then(|| Field::new(options.corrupt_column(), DataType::String, true)),
-            )
-        };
-
+        let options = codec.document_options()?;
+        let types = XmlTypes::new(&options)?;
         for record in records.iter().flatten() {
-            self.merge(
-                xml::document_type(record, &options)?.unwrap_or_else(|| DataType::Struct(corrupt())),
-                codec,
-            );
+            self.add(xml::document_type(record, &types, &options)?, &types);
         }
         Ok(())
     }
 
-    pub fn merge(&mut self, other: DataType, codec: &RecordCodec) {
-        let known = std::mem::replace(&mut self.0, DataType::Null);
-        self.0 = xml_infer::merged(known, other, xml_infer::value_tag(&codec.options));
+    pub fn merge(&mut self, other: DataType, codec: &RecordCodec) -> Result<()> {
+        self.add(other, &XmlTypes::new(&codec.document_options()?)?);
+        Ok(())
+    }
+
+    pub(super) fn add(&mut self, other: DataType, types: &XmlTypes<'_>) {
+        self.0 = types.merged(std::mem::replace(&mut self.0, DataType::Null), other);
     }
 
     pub fn columns(self) -> Vec<Field> {

@@ -1,61 +1,24 @@
 //! `from_xml`, `to_xml`, `schema_of_xml`
 
-use super::columns::{MISFIT, records, scalar};
 use super::infer::canonical;
 use super::options::DocumentOptions;
+use super::results::{corrupt_field, malformed};
 use super::values::{Shape, Values, Writer};
-use super::xml_infer::type_of;
+use super::xml_infer::{XmlTypes, value_tag};
+use super::xml_read::{Miss, XmlReader, root, variant};
+use crate::binary::datum::{Datum, to_array};
 use crate::call::{Call, rows};
-use crate::error::{Result, runtime};
+use crate::error::{Result, engine, runtime};
 use crate::formats::tape::Grammar;
-use crate::formats::xml::{Element, Node, local_name};
+use crate::formats::xml_events::{Events, Nesting};
 use crate::json::Json;
 use crate::variant::is_variant;
 use arrow::array::ArrayRef;
 use arrow::datatypes::DataType;
-use firesteel_spark_tree::DataType as Spark;
-use std::borrow::Cow;
-use std::cell::Cell;
-
-struct XmlOptions<'a> {
-    all: &'a DocumentOptions,
-    value_tag: &'a str,
-    attribute_prefix: &'a str,
-    null: Option<&'a str>,
-    has_attributes: bool,
-    has_prefixes: bool,
-    trims: bool,
-    is_case_sensitive: bool,
-    /// Whether something in the document at hand did not fit.
-    is_malformed: Cell<bool>,
-}
-
-/// An attribute, a text or an element.
-enum Child<'d> {
-    Text(&'d str),
-    Element(&'d Element),
-}
-
-/// All that is between an element's tags.
-fn content(element: &Element) -> String {
-    let text = |node: &Node| match node {
-        Node::Text(text) => text.clone(),
-        Node::Element(inner) => {
-            let attributes: String =
-                inner.attributes.iter().map(|(name, value)| format!(" {name}=\"{value}\"")).collect();
-            format!("<{0}{attributes}>{1}</{0}>", inner.name, content(inner))
-        }
-    };
-    element.children.iter().map(text).collect()
-}
+use firesteel_spark_tree::{DataType as Spark, Field};
 
 fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace("]]>", "]]&gt;").replace('\r', "&#xd;")
-}
-
-/// As in Java, a no-break space stays.
-fn trimmed(text: &str) -> &str {
-    text.trim_matches(|character| character <= ' ')
 }
 
 fn check_characters(document: &str) -> Result<()> {
@@ -71,170 +34,62 @@ fn attribute_value(escaped: &str) -> String {
     escaped.replace('"', "&quot;").replace('\n', "&#xa;").replace('\t', "&#x9;")
 }
 
-impl<'a> XmlOptions<'a> {
-    fn of(all: &'a DocumentOptions) -> Result<Self> {
-        Ok(Self {
-            all,
-            value_tag: super::xml_infer::value_tag(&all.all),
-            attribute_prefix: all.text("attributeprefix").unwrap_or("_"),
-            null: all.text("nullvalue"),
-            has_attributes: !all.flag("excludeattribute", false)?,
-            has_prefixes: !all.flag("ignorenamespace", false)?,
-            trims: all.flag("ignoresurroundingspaces", true)?,
-            is_case_sensitive: all.flag("casesensitive", false)?,
-            is_malformed: Cell::new(false),
-        })
+/// A row of these fields. If they do not all fit, the field for malformed records gets the text.
+pub(super) fn row(mut fields: Vec<Datum>, malformed: Option<&str>, corrupt: Option<usize>) -> Datum {
+    if let Some(at) = corrupt {
+        fields.resize(fields.len().max(at + 1), Datum::Null);
+        fields[at] = malformed.map_or(Datum::Null, |text| Datum::Text(text.to_owned()));
     }
-
-    /// The document as JSON has a value of this type; without a type, all scalars are texts.
-    fn parse(&self, xml: &str, to: Option<&DataType>) -> Option<Json<'static>> {
-        self.is_malformed.set(false);
-        Some(self.object(self.children(&Element::parse(xml)?), to.filter(|to| !is_variant(to))))
-    }
-
-    fn name<'n>(&self, name: &'n str) -> &'n str {
-        if self.has_prefixes { name } else { local_name(name) }
-    }
-
-    /// By the names of their fields.
-    fn children<'d>(&self, element: &'d Element) -> Vec<(String, Child<'d>)> {
-        let attributes = element.attributes.iter().filter(|_| self.has_attributes);
-        let attributes = attributes.map(|(name, value)| {
-            (format!("{}{}", self.attribute_prefix, self.name(name)), Child::Text(value))
-        });
-        let nodes = element.children.iter().filter_map(|node| match node {
-            Node::Text(text) if trimmed(text).is_empty() => None,
-            Node::Text(text) => Some((self.value_tag.to_owned(), Child::Text(text))),
-            Node::Element(inner) => Some((self.name(&inner.name).to_owned(), Child::Element(inner))),
-        });
-        attributes.chain(nodes).collect()
-    }
-
-    fn object(&self, children: Vec<(String, Child<'_>)>, to: Option<&DataType>) -> Json<'static> {
-        let wildcard = self.all.text("wildcardcolname").unwrap_or("xs_any");
-        let mut members: Vec<(Cow<'_, str>, Json)> = Vec::new();
-        for (mut name, child) in children {
-            let to = match to {
-                Some(DataType::Struct(fields)) => {
-                    let others = || fields.find(wildcard).filter(|_| matches!(child, Child::Element(_)));
-                    let in_other_case = || {
-                        fields.iter().enumerate().find(|(_, field)| {
-                            !self.is_case_sensitive && field.name().eq_ignore_ascii_case(&name)
-                        })
-                    };
-                    let Some((_, field)) = fields.find(&name).or_else(in_other_case).or_else(others) else {
-                        continue;
-                    };
-                    name.clone_from(field.name());
-                    Some(field.data_type())
-                }
-                Some(DataType::Map(entries, _)) => match entries.data_type() {
-                    DataType::Struct(fields) => fields.last().map(|value| value.data_type()),
-                    _ => None,
-                },
-                _ => None,
-            };
-            let item = if let Some(DataType::List(item)) = to { Some(item.data_type()) } else { None };
-            let value = self.value(child, item.or(to));
-            // Spark reads no further than the first value that does not fit.
-            if self.is_malformed.get() || item.or(to).is_some_and(|to| !to.is_nested()) && value == MISFIT {
-                self.is_malformed.set(true);
-                break;
-            }
-            match members.iter_mut().find(|(known, _)| *known == name) {
-                Some((_, Json::List(values))) => values.push(value),
-                Some((_, first)) if to.is_none() => *first = Json::List(vec![first.clone(), value]),
-                Some((_, first)) => *first = value,
-                None => {
-                    members.push((name.into(), if item.is_some() { Json::List(vec![value]) } else { value }))
-                }
-            }
-        }
-        Json::Object(members)
-    }
-
-    fn value(&self, child: Child<'_>, to: Option<&DataType>) -> Json<'static> {
-        if to.is_some_and(is_variant) {
-            return guessed(self.value(child, None));
-        }
-        let text = match child {
-            Child::Text(text) => text.to_owned(),
-            Child::Element(element) => {
-                let children = self.children(element);
-                if children.is_empty() && matches!(to, Some(DataType::Map(..))) {
-                    return Json::Null;
-                }
-
-                let is_scalar = children.iter().all(|(name, _)| name == self.value_tag);
-                if to.map_or(!is_scalar, DataType::is_nested) {
-                    return self.object(children, to);
-                }
-                content(element)
-            }
-        };
-        let text = if self.trims { trimmed(&text) } else { &text };
-        match to {
-            _ if Some(text) == self.null || text.is_empty() && to != Some(&DataType::Utf8) => Json::Null,
-            Some(DataType::Boolean) if matches!(text, "0" | "1") => Json::Boolean(text == "1"),
-            Some(to) if to.is_floating() && self.all.text("locale").is_none() => {
-                match scalar(text.replace(',', ""), to) {
-                    number @ Json::Number(_) => number,
-                    _ => scalar(leading_number(text), to),
-                }
-            }
-            Some(to) => scalar(text.to_owned(), to),
-            None => Json::Text(text.to_owned().into()),
-        }
-    }
-}
-
-/// What Java's `NumberFormat` reads of a text such as `1,200.5 kg`.
-fn leading_number(text: &str) -> String {
-    let is_digit = |letter: char| letter.is_ascii_digit();
-    let mut rest = text.strip_prefix(['+', '-']).map_or(text, |rest| rest.trim_start_matches(' '));
-    rest = rest.trim_start_matches(|letter| is_digit(letter) || letter == ',');
-    if let Some(fraction) = rest.strip_prefix('.') {
-        rest = fraction.trim_start_matches(is_digit);
-    }
-
-    let exponent = rest.strip_prefix("E-").or(rest.strip_prefix('E'));
-    if let Some(exponent) = exponent.filter(|exponent| exponent.starts_with(is_digit)) {
-        rest = exponent.trim_start_matches(is_digit);
-    }
-    text[..text.len() - rest.len()].replace([',', ' '], "")
-}
-
-/// Texts as the numbers and booleans that they look like.
-fn guessed(json: Json) -> Json {
-    match json {
-        Json::List(values) => Json::List(values.into_iter().map(guessed).collect()),
-        Json::Object(members) => {
-            Json::Object(members.into_iter().map(|(name, value)| (name, guessed(value))).collect())
-        }
-        Json::Text(text) if text.parse::<f64>().is_ok_and(f64::is_finite) => Json::Number(text),
-        Json::Text(text) => text.to_lowercase().parse().map_or(Json::Text(text), Json::Boolean),
-        other => other,
-    }
+    Datum::Parts(fields)
 }
 
 pub(crate) fn from_xml(call: &Call<'_>) -> Result<ArrayRef> {
-    let all = DocumentOptions::of(call)?;
-    let (options, gives_variant) = (XmlOptions::of(&all)?, is_variant(call.result));
-    records(call, &all, |text| match options.parse(text, Some(call.result)) {
-        Some(json) => (Some(if gives_variant { guessed(json) } else { json }), !options.is_malformed.get()),
-        None => ((!gives_variant).then(|| Json::Object(Vec::new())), false),
-    })
+    let DataType::Struct(fields) = call.result else { return Err(engine("from_xml gives a struct")) };
+    let (options, texts) = (DocumentOptions::of(call)?, call.text(0)?);
+    let (reader, corrupt) = (XmlReader::new(&options)?, corrupt_field(call.result, &options));
+
+    let parse = |text: &str| {
+        let events = &mut Events::new(text, Nesting::default());
+        let (value, fits) = if is_variant(call.result) {
+            let tree = root(events).and_then(|own| variant(&reader.tree(events, &own)?));
+            tree.map_or((Datum::Null, false), |tree| (tree, true))
+        } else {
+            let (found, fits) = match root(events).and_then(|own| reader.record(events, fields, &own)) {
+                Err(Miss::Unparsable) => return Err(super::xml_file::unfitting_row().into()),
+                read => read.unwrap_or_default(),
+            };
+            (row(found, (!fits).then_some(text), corrupt), fits)
+        };
+        reader.check()?;
+        if fits || !options.fails_fast() { Ok(value) } else { Err(malformed(text)) }
+    };
+    let values = (0..call.rows).map(|at| texts.get(at).map_or(Ok(Datum::Null), parse));
+    let values = values.collect::<Result<Vec<_>>>()?;
+    to_array(&Vec::from_iter(&values), call.result)
 }
 
-/// The type of a document, in which what has only been empty is `Null`. `None` if it is malformed.
-pub(super) fn document_type(xml: &str, options: &DocumentOptions) -> Result<Option<Spark>> {
-    XmlOptions::of(options)?.parse(xml, None).map(|json| type_of(&json, options)).transpose()
+/// What a record that is no XML adds to a schema.
+pub(super) fn malformed_type(record: &str, options: &DocumentOptions) -> Result<Spark> {
+    if options.fails_fast() {
+        return Err(malformed(record));
+    }
+    let is_kept = options.text("mode").is_none_or(|mode| !mode.eq_ignore_ascii_case("dropmalformed"));
+    Ok(Spark::Struct(Vec::from_iter(
+        is_kept.then(|| Field::new(options.corrupt_column(), Spark::String, true)),
+    )))
+}
+
+/// The type of a document, in which what has only been empty is `Null`.
+pub(super) fn document_type(xml: &str, types: &XmlTypes<'_>, options: &DocumentOptions) -> Result<Spark> {
+    let events = &mut Events::new(xml, Nesting::default());
+    root(events).and_then(|own| types.record(events, &own)).or_else(|_| malformed_type(xml, options))
 }
 
 pub(crate) fn schema_of_xml(call: &Call<'_>) -> Result<ArrayRef> {
     let options = DocumentOptions::of(call)?;
+    let types = XmlTypes::new(&options)?;
     let sql = |found| canonical(found, false).unwrap_or(Spark::Struct(Vec::new())).sql();
-    rows!(call.texts, |xml: text| Ok(document_type(xml, &options)?.map(sql)))
+    rows!(call.texts, |xml: text| Ok(Some(sql(document_type(xml, &types, &options)?))))
 }
 
 pub(crate) fn to_xml(call: &Call<'_>) -> Result<ArrayRef> {
@@ -244,12 +99,14 @@ pub(crate) fn to_xml(call: &Call<'_>) -> Result<ArrayRef> {
 /// `depth` is 1 for the rows of a file, which are indented below its root.
 pub(super) fn print(call: &Call<'_>, depth: usize) -> Result<ArrayRef> {
     let (column, writer) = (call.column(0)?, Writer::of(call)?);
-    let (options, values) = (XmlOptions::of(&writer.options)?, writer.values(column.array.as_ref())?);
+    let values = writer.values(column.array.as_ref())?;
     let printer = Printer {
         indent: writer.options.text("indent").unwrap_or("    "),
         item_tag: writer.options.text("arrayelementname").unwrap_or("item"),
         checks_names: writer.options.flag("validatename", true)?,
-        options,
+        value_tag: value_tag(&writer.options.all),
+        attribute_prefix: writer.options.text("attributeprefix").unwrap_or("_"),
+        null: writer.options.text("nullvalue"),
     };
     call.texts(|row| {
         if column.is_null(row) {
@@ -287,7 +144,9 @@ fn tree<'a>(values: &Values<'a>, row: usize) -> Json<'a> {
 }
 
 struct Printer<'a> {
-    options: XmlOptions<'a>,
+    value_tag: &'a str,
+    attribute_prefix: &'a str,
+    null: Option<&'a str>,
     indent: &'a str,
     item_tag: &'a str,
     checks_names: bool,
@@ -296,7 +155,7 @@ struct Printer<'a> {
 impl Printer<'_> {
     fn text(&self, value: &Json) -> Option<String> {
         match value {
-            Json::Null => self.options.null.map(escaped),
+            Json::Null => self.null.map(escaped),
             Json::Number(digits) => Some(digits.to_string()),
             other => Some(escaped(&other.copied_text())),
         }
@@ -326,12 +185,12 @@ impl Printer<'_> {
         let (mut tag, mut inner, mut end) = (name.to_owned(), String::new(), String::new());
         for (field, value) in members {
             let before = inner.len();
-            match (field.strip_prefix(self.options.attribute_prefix), value) {
-                _ if field == self.options.value_tag => {
+            match (field.strip_prefix(self.attribute_prefix), value) {
+                _ if field == self.value_tag => {
                     inner.extend(self.text(value));
                     continue;
                 }
-                (Some(attribute), _) if !self.options.attribute_prefix.is_empty() => {
+                (Some(attribute), _) if !self.attribute_prefix.is_empty() => {
                     tag.extend(
                         self.text(value).map(|text| format!(" {attribute}=\"{}\"", attribute_value(&text))),
                     );

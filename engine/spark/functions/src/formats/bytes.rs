@@ -55,8 +55,10 @@ impl<'a> Block<'a> {
         Self { bytes, valid: valid.unwrap_or_default() }
     }
 
+    /// The part as a string, or its bytes if they are not UTF-8.
     #[inline(always)]
-    pub fn text(&self, range: std::ops::Range<usize>) -> Cow<'a, str> {
-        self.valid.get(range.clone()).map_or_else(|| lossy(&self.bytes[range]), Cow::Borrowed)
+    pub fn checked(&self, range: std::ops::Range<usize>) -> Result<&'a str, &'a [u8]> {
+        let bytes = &self.bytes[range.clone()];
+        self.valid.get(range).map_or_else(|| str::from_utf8(bytes).map_err(|_| bytes), Ok)
     }
 }

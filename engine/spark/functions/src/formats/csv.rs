@@ -13,6 +13,12 @@ pub enum Breaks {
     Newline,
     CarriageReturn,
     Both,
+    /// The bytes of the option `lineSep`, and how many they are. Beside one of two characters, `\n` ends a record, too.
+    Given {
+        bytes: [u8; 8],
+        length: u8,
+        has_newline: bool,
+    },
 }
 
 impl Breaks {
@@ -24,10 +30,20 @@ impl Breaks {
         }
     }
 
+    pub fn given(separator: &str) -> Option<Self> {
+        let mut bytes = [0; 8];
+        bytes.get_mut(..separator.len())?.copy_from_slice(separator.as_bytes());
+        Some(Self::Given { bytes, length: separator.len() as u8, has_newline: separator.chars().count() > 1 })
+    }
+
     /// How long the line break is that begins here; 0 if there is none.
     pub fn at(self, text: &[u8], at: usize) -> usize {
         match (self, &text[at.min(text.len())..]) {
             (Self::None, _) => 0,
+            (Self::Given { bytes, length, .. }, rest) if rest.starts_with(&bytes[..length.into()]) => {
+                length.into()
+            }
+            (Self::Given { has_newline: false, .. }, _) => 0,
             (_, [b'\n', ..]) | (Self::CarriageReturn, [b'\r', ..]) => 1,
             (Self::Both, [b'\r', b'\n', ..]) => 2,
             _ => 0,
@@ -36,14 +52,7 @@ impl Breaks {
 
     /// The next one, or the end.
     pub fn next(self, text: &[u8], start: usize) -> usize {
-        let mut from = start;
-        while let Some(found) = memchr::memchr2(b'\n', b'\r', &text[from..]) {
-            if self.at(text, from + found) > 0 {
-                return from + found;
-            }
-            from += found + 1;
-        }
-        text.len()
+        (start..text.len()).find(|at| self.at(text, *at) > 0).unwrap_or(text.len())
     }
 }
 
@@ -167,8 +176,9 @@ impl Dialect {
     /// Where the next separator or line break is, or the end.
     #[inline(always)]
     fn end_of_value(&self, text: &[u8], mut at: usize, breaks: Breaks) -> usize {
+        let other = if let Breaks::Given { bytes, .. } = breaks { bytes[0] } else { self.separator[0] };
         loop {
-            at = find(text, at, [self.separator[0]; 2], b'\r' + 1);
+            at = find(text, at, [self.separator[0], other], b'\r' + 1);
             if at == text.len() || self.ends_value(text, at, breaks) {
                 return at;
             }

@@ -14,6 +14,9 @@ pub struct CsvQuoting {
     quotes_all: bool,
     /// Whether a quote inside puts quotes around a value.
     escapes_quotes: bool,
+    /// The option `lineSep`.
+    #[serde(default)]
+    line_separator: String,
 }
 
 impl CsvQuoting {
@@ -25,6 +28,7 @@ impl CsvQuoting {
             empty: text("emptyvalue", "\"\""),
             quotes_all: flag(options, "quoteall", false)?,
             escapes_quotes: flag(options, "escapequotes", true)?,
+            line_separator: text("linesep", "\n"),
         })
     }
 
@@ -48,7 +52,8 @@ impl CsvQuoting {
         let is_plain = !self.quotes_all
             && !matches!(value, [] | [b' ', ..] | [.., b' '])
             && value[0] != comment.unwrap_or(b'#')
-            && find(out.as_bytes(), start, [separator[0], quote.unwrap_or(0)], b' ') == out.len();
+            && find(out.as_bytes(), start, [separator[0], quote.unwrap_or(0)], b' ') == out.len()
+            && self.line_separator.bytes().all(|byte| byte < b' ' || !value.contains(&byte));
         if !is_plain {
             self.write_special(&out.split_off(start), index, out);
         }
@@ -70,7 +75,9 @@ impl CsvQuoting {
         let is_space = |c: char| c <= ' ';
         let value = if trims_start { value.trim_start_matches(is_space) } else { value };
         // As in Spark, a line break or a separator that is trimmed still brings quotes.
-        let has_break = value.contains(separator.as_ref()) || value.contains(['\n', '\r']);
+        let has_break = value.contains(separator.as_ref())
+            || value.contains(['\n', '\r'])
+            || value.contains(|c| self.line_separator.contains(c));
         let value = if trims_end { value.trim_end_matches(is_space) } else { value };
         if value.is_empty() {
             return out.push_str(&self.empty);
@@ -92,7 +99,10 @@ impl CsvQuoting {
         out.extend(quote);
         for c in value.chars() {
             if Some(c) == quote {
-                out.extend(escape);
+                out.push(escape.unwrap_or('\0'));
+            } else if c == '\n' && self.line_separator.chars().count() == 2 {
+                out.push_str(&self.line_separator);
+                continue;
             } else if Some(c) == escape {
                 out.extend(escape_of_escape);
             }

@@ -1,8 +1,9 @@
 //! The option `locale` of CSV and JSON: which signs decimals have.
 
-use super::numbers::{self, Decimal};
+use super::numbers::{self, Decimal, ascii_digits};
 use firesteel_spark_tree::Options;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 
 /// Decimal and grouping separators as Java 17 has them, by language or by language and region. All others write `1,234.5`.
 const SEPARATORS: [(char, char, &str); 7] = [
@@ -62,17 +63,34 @@ impl Locale {
         Self { tag: tag.clone(), separators: separators.or(Some(('.', ','))) }
     }
 
+    pub fn is_default(&self) -> bool {
+        self.separators.is_none()
+    }
+
     pub fn decimal(&self, text: &str) -> Option<Decimal> {
-        let Some((point, group)) = self.separators else { return numbers::decimal(text) };
-        let (whole, fraction) = text.split_once(point).unwrap_or((text, ""));
-        if text.starts_with('+') || text.ends_with(group) || fraction.contains(['.', group]) {
-            return None;
+        Decimal::read(&self.plain(text)?)
+    }
+
+    /// The unscaled value for a column of this precision and scale.
+    #[inline]
+    pub fn fitted(&self, text: &str, precision: u8, scale: i8) -> Option<i128> {
+        if let Some(short) = Decimal::read_short(text).filter(|_| self.is_default()) {
+            return short.fit(precision, scale);
         }
-        let whole = whole.replace(group, "").replace('\u{2212}', "-");
-        match (whole.contains('.'), fraction.is_empty()) {
-            (true, _) => None,
-            (false, true) => Decimal::read(&whole),
-            (false, false) => Decimal::read(&format!("{whole}.{fraction}")),
-        }
+        numbers::fitted(&self.plain(text)?, precision, scale).ok()
+    }
+
+    /// The number with a point, and without groups. By default a comma means nothing, wherever it stands.
+    fn plain<'a>(&self, text: &'a str) -> Option<Cow<'a, str>> {
+        let Some((point, group)) = self.separators else {
+            return Some(if text.contains(',') { text.replace(',', "").into() } else { text.into() });
+        };
+
+        let text = ascii_digits(text).replace('\u{2212}', "-");
+        let (number, exponent) = text.split_at(text.find('E').unwrap_or(text.len()));
+        let (whole, fraction) = number.split_once(point).unwrap_or((number, ""));
+        let whole = whole.replace(group, "");
+        let has_strays = text.contains(['+', 'e']) || whole.contains('.') || fraction.contains(['.', group]);
+        (!has_strays && !number.ends_with(group)).then(|| format!("{whole}.{fraction}{exponent}").into())
     }
 }

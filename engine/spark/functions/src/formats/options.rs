@@ -1,6 +1,7 @@
 //! Options of CSV and JSON, which come as text by names in lower case.
 
 use super::tape::Grammar;
+use datafusion::error::DataFusionError;
 use firesteel_spark_tree::{Condition, Options};
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +25,8 @@ pub struct Dialect {
 impl Dialect {
     /// `trims`: whether spaces around values go unless the options say something.
     pub fn of(options: &Options, trims: bool) -> Result<Self, Condition> {
-        let quote = sign(options, "quote", Some(b'"'))?;
+        // Spark has no way to turn quotes off. It takes NUL for the quote instead.
+        let quote = sign(options, "quote", Some(b'"'))?.or(Some(0));
         let escape = sign(options, "escape", Some(b'\\'))?;
         let own = escape.filter(|_| escape != quote);
         let handling = options.get("unescapedquotehandling").map(|handling| handling.to_uppercase());
@@ -97,6 +99,11 @@ pub fn sign(options: &Options, name: &str, default: Option<u8>) -> Result<Option
 pub fn invalid(message: impl Into<String>) -> Condition {
     Condition::new("INVALID_PARAMETER_VALUE", "22023", message)
         .raised_as("java.lang.IllegalArgumentException")
+}
+
+/// For the errors of tasks.
+pub fn raised(condition: Condition) -> DataFusionError {
+    DataFusionError::Execution(condition.carried())
 }
 
 /// `\t` may be written as two characters.

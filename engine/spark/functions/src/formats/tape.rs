@@ -30,6 +30,27 @@ impl Grammar {
         any_escape: false,
         control_characters: false,
     };
+
+    /// Whether a text has no value, but at most white space and comments.
+    #[inline]
+    pub fn is_blank(self, mut text: &[u8]) -> bool {
+        loop {
+            text = match text {
+                [] => return true,
+                [b' ' | b'\t' | b'\n' | b'\r', rest @ ..] => rest,
+                [b'/', b'/', rest @ ..] if self.comments => {
+                    &rest[memchr::memchr2(b'\n', b'\r', rest).unwrap_or(rest.len())..]
+                }
+                [b'/', b'*', rest @ ..]
+                    if self.comments
+                        && let Some(end) = memchr::memmem::find(rest, b"*/") =>
+                {
+                    &rest[end + 2..]
+                }
+                _ => return false,
+            };
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,7 +88,11 @@ impl Tape {
     /// Reads the value that begins at `start` or behind spaces there. Returns where it ends; `None` if it is no JSON.
     pub fn read(&mut self, text: &[u8], start: usize, grammar: Grammar) -> Option<usize> {
         self.nodes.clear();
-        Scan { grammar, nodes: &mut self.nodes }.value(text, start, 0)
+        let end = Scan { grammar, nodes: &mut self.nodes }.value(text, start, 0)?;
+        // Anything may follow other values, but only white space ends a number: `15%` is none.
+        let is_ended = self.nodes[0].kind != Kind::Number
+            || matches!(text.get(end), None | Some(b' ' | b'\t' | b'\r' | b'\n'));
+        is_ended.then_some(end)
     }
 
     /// The values directly in an array, or names and values of an object, by their places in the list.
@@ -148,8 +173,8 @@ impl Scan<'_> {
     fn gap(&self, text: &[u8], at: usize) -> Option<usize> {
         let length = match &text[at..] {
             [b'\t' | b'\n' | b'\r', ..] => 1,
-            rest @ [b'/', b'*', ..] if self.grammar.comments => memchr::memmem::find(rest, b"*/")? + 2,
-            rest @ [b'/', b'/', ..] if self.grammar.comments => memchr::memchr(b'\n', rest)?,
+            [b'/', b'*', rest @ ..] if self.grammar.comments => memchr::memmem::find(rest, b"*/")? + 4,
+            rest @ [b'/', b'/', ..] if self.grammar.comments => memchr::memchr2(b'\n', b'\r', rest)?,
             _ => return None,
         };
         Some(at + length)
@@ -283,11 +308,11 @@ fn digits(text: &[u8], start: usize) -> Option<usize> {
     (at > start).then_some(at)
 }
 
-fn is_name(byte: u8) -> bool {
+pub(super) fn is_name(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$') || byte >= 0x80
 }
 
-fn is_bare_name(byte: u8) -> bool {
+pub(super) fn is_bare_name(byte: u8) -> bool {
     is_name(byte) || b"@#*+-".contains(&byte)
 }
 

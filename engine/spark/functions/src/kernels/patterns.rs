@@ -4,6 +4,7 @@ use crate::call::{Call, Prepared, rows};
 use crate::error::{Result, invalid_parameter, runtime};
 use crate::java_regex::{JavaRegex, Replacement};
 use arrow::array::ArrayRef;
+use firesteel_spark_tree::Condition;
 use std::rc::Rc;
 
 /// `function` is for the error.
@@ -135,24 +136,34 @@ pub(crate) fn split(call: &Call<'_>) -> Result<ArrayRef> {
 
 /// A pattern of LIKE with another escape, written with the backslash.
 pub(crate) fn like_pattern(call: &Call<'_>) -> Result<ArrayRef> {
-    rows!(call.texts, |pattern: text, escape: text| Ok(escape
-        .chars()
-        .next()
-        .map(|c| with_backslash(pattern, c))))
+    rows!(call.texts, |pattern: text, escape: text| {
+        Ok(escape.chars().next().map(|escape| with_backslash(pattern, escape)).transpose()?)
+    })
 }
 
-fn with_backslash(pattern: &str, escape: char) -> String {
+/// Fails for an escape that stands before anything but a wildcard or itself.
+pub(crate) fn with_backslash(pattern: &str, escape: char) -> std::result::Result<String, Condition> {
+    let invalid = |kind: &str, place: String| {
+        let message = format!(
+            "in the pattern '{pattern}' of LIKE, {escape} stands {place}; write it twice to match it"
+        );
+        Condition::new(format!("INVALID_FORMAT.{kind}"), "42601", message)
+            .with("format", format!("'{pattern}'"))
+    };
+
     let mut out = String::new();
     let mut letters = pattern.chars();
     while let Some(c) = letters.next() {
         match c {
-            c if c == escape => {
-                out.push('\\');
-                out.extend(letters.next());
-            }
+            c if c == escape => match letters.next() {
+                Some(next @ ('_' | '%' | '\\')) if next != '\\' || escape == next => out.extend(['\\', next]),
+                Some(next) if next == escape => out.push(next),
+                Some(next) => return Err(invalid("ESC_IN_THE_MIDDLE", format!("before {next}"))),
+                None => return Err(invalid("ESC_AT_THE_END", "at the end".to_owned())),
+            },
             '\\' => out.push_str("\\\\"),
             c => out.push(c),
         }
     }
-    out
+    Ok(out)
 }

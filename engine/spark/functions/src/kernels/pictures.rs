@@ -190,7 +190,7 @@ pub(crate) fn to_number(call: &Call<'_>) -> Result<ArrayRef> {
     let try_ = call.option(2)? == Some("try");
     call.make::<Decimal128Type>(|row| {
         let Some(text) = texts.get(row) else { return Ok(None) };
-        match picture.read(text) {
+        match picture.read(&crate::formats::numbers::ascii_digits(text)) {
             None if !try_ => {
                 let message = format!(
                     "'{text}' does not look like {}; `try_to_number` gives NULL instead",

@@ -523,3 +523,51 @@ pub(crate) fn validate_utf8(call: &Call<'_>) -> Result<ArrayRef> {
 pub(crate) fn try_validate_utf8(call: &Call<'_>) -> Result<ArrayRef> {
     rows!(call.texts, |bytes: bytes| Ok(std::str::from_utf8(bytes).ok()))
 }
+
+/// `initcap` under `UTF8_LCASE`, where words are Unicode's and not what stands between blanks.
+pub(crate) fn title_case(call: &Call<'_>) -> Result<ArrayRef> {
+    use unicode_segmentation::UnicodeSegmentation;
+    rows!(call.written(out), |s: text| {
+        for word in s.split_word_bounds() {
+            let (before, rest) = word.split_at(word.find(char::is_alphanumeric).unwrap_or(word.len()));
+            let mut upper = rest.chars().take(1).flat_map(char::to_uppercase);
+            let first_length = rest.chars().next().map_or(0, |first| first.to_lowercase().len());
+            out.push_str(before);
+            out.extend(upper.next());
+            out.extend(upper.flat_map(char::to_lowercase));
+            out.extend(rest.to_lowercase().chars().skip(first_length));
+        }
+        Ok(Some(()))
+    })
+}
+
+/// A letter as `UTF8_LCASE` compares it. `İ` stays, because its small form is two characters.
+fn letter_key(letter: char) -> char {
+    match letter {
+        'İ' => letter,
+        'ς' => 'σ',
+        _ => letter.to_lowercase().next().unwrap_or(letter),
+    }
+}
+
+pub(crate) fn letter_keys(call: &Call<'_>) -> Result<ArrayRef> {
+    rows!(call.texts, |s: text| Ok(Some(s.chars().map(letter_key).collect::<String>())))
+}
+
+pub(crate) fn replace_in_any_case(call: &Call<'_>) -> Result<ArrayRef> {
+    rows!(call.written(out), |s: text, search: text, replacement: text| {
+        let (letters, wanted) = (Vec::from_iter(s.chars()), Vec::from_iter(search.chars().map(letter_key)));
+        let mut rest = &letters[..];
+        while let [first, others @ ..] = rest {
+            let start = rest.iter().take(wanted.len()).map(|letter| letter_key(*letter));
+            if !wanted.is_empty() && start.eq(wanted.iter().copied()) {
+                out.push_str(replacement);
+                rest = &rest[wanted.len()..];
+            } else {
+                out.push(*first);
+                rest = others;
+            }
+        }
+        Ok(Some(()))
+    })
+}

@@ -54,7 +54,12 @@ pub(crate) fn like(mut arguments: Vec<Typed>, any_case: bool, session: &Session)
     let [value, pattern] = two("like", arguments)?;
     let value = cast(value, &DataType::String, CastMode::Session, session)?;
     let mut pattern = cast(pattern, &DataType::String, CastMode::Session, session)?;
-    if escape != '\\' {
+    let known = crate::known_value(&pattern);
+    if let Some(Some(text)) = known.as_ref().and_then(ScalarValue::try_as_str) {
+        crate::kernels::patterns::with_backslash(text, escape)?;
+    }
+    // DataFusion would take an escape before any character, so a computed pattern is checked for each row.
+    if escape != '\\' || known.is_none() {
         pattern = crate::helper(
             "like_pattern",
             vec![pattern, crate::build::constant(escape.to_string())?],

@@ -49,8 +49,13 @@ pub(crate) fn arithmetic(
                 vec![build.cast(left, &common)?, build.cast(right, &common)?, constant(build.sign)?];
             build.call("add_intervals", arguments, common)?
         }
-        (Add | Subtract, T::Date, b) if is_integral(b) || is_text(b) && !session.ansi => {
-            build.add_days(left, right)?
+        (Add | Subtract, T::Date, b) if is_integral(b) => build.add_days(left, right)?,
+        // Only ANSI mode takes a string for a time here.
+        (Subtract, a, b) if !session.ansi && is_text(b) && (*a == T::Date || is_timestamp(a)) => {
+            return Err(unexpected("-", 1, "(\"INT\" or \"DATE\" or \"TIMESTAMP\")", b));
+        }
+        (Subtract, a, b) if !session.ansi && is_text(a) && is_timestamp(b) => {
+            return Err(unexpected("-", 0, "\"TIMESTAMP\"", a));
         }
         (Add, a, T::Date) if is_integral(a) => build.add_days(right, left)?,
         (Add, T::Date | T::Timestamp | T::TimestampNtz, T::Null) => {

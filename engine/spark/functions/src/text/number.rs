@@ -1,6 +1,6 @@
 //! The text of numbers, as Java writes them.
 
-use std::fmt::{LowerExp, Write};
+use std::fmt::Write;
 
 #[inline]
 pub fn whole(value: impl itoa::Integer, out: &mut String) {
@@ -30,7 +30,7 @@ pub fn float(value: f32, out: &mut String) {
     floating(value, f64::from(value), out);
 }
 
-fn floating(value: impl zmij::Float + LowerExp, wide: f64, out: &mut String) {
+fn floating(value: impl zmij::Float, wide: f64, out: &mut String) {
     let size = wide.abs();
     if wide.is_nan() {
         out.push_str("NaN");
@@ -39,11 +39,24 @@ fn floating(value: impl zmij::Float + LowerExp, wide: f64, out: &mut String) {
     } else if size == 0.0 || (1e-3..1e7).contains(&size) {
         out.push_str(zmij::Buffer::new().format_finite(value));
     } else {
-        let text = format!("{value:e}");
-        let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));
-        let point = if digits.contains('.') { "" } else { ".0" };
-        let _ = write!(out, "{digits}{point}E{exponent}");
+        // Rust's own formatting rounds a tie between two shortest spellings up, and Java to the even one.
+        scientific(zmij::Buffer::new().format_finite(value), out);
     }
+}
+
+/// Respells a number other than zero with one digit before the point.
+fn scientific(text: &str, out: &mut String) {
+    let (mantissa, exponent) = text.split_once('e').unwrap_or((text, "0"));
+    let unsigned = mantissa.trim_start_matches('-');
+    let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
+    let digits = [whole, fraction].concat();
+    let significant = digits.trim_start_matches('0');
+    let zeros = digits.len() - significant.len();
+    let exponent = exponent.parse::<isize>().unwrap_or(0) + whole.len() as isize - 1 - zeros as isize;
+
+    let (first, rest) = significant.trim_end_matches('0').split_at_checked(1).unwrap_or(("0", ""));
+    let sign = &mantissa[..mantissa.len() - unsigned.len()];
+    let _ = write!(out, "{sign}{first}.{rest:0<1}E{exponent}");
 }
 
 /// `unscaled` × 10^-`scale`, with every digit of the scale.

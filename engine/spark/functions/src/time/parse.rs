@@ -13,7 +13,7 @@ pub(crate) fn trim(text: &str) -> &str {
 
 /// Days since 1970 of `2020`, `2020-1`, `2020-01-31`, the last with anything behind a blank or `T`.
 pub fn date(text: &str) -> Option<i32> {
-    let (date, rest) = date_part(trim(text))?;
+    let (date, rest) = date_part(trim(text), 7)?;
     (rest.is_none() || date.complete).then(|| civil::checked_days(date.year, date.month, date.day)).flatten()
 }
 
@@ -31,8 +31,8 @@ fn two_digits(tens: u8, ones: u8) -> Option<i64> {
 
 /// A date, and what follows the blank or `T` behind it.
 #[inline(always)]
-fn date_part(text: &str) -> Option<(Date, Option<&str>)> {
-    iso_date(text).map_or_else(|| loose_date_part(text), |date| Some((date, text.get(11..))))
+fn date_part(text: &str, year_digits: usize) -> Option<(Date, Option<&str>)> {
+    iso_date(text).map_or_else(|| loose_date_part(text, year_digits), |date| Some((date, text.get(11..))))
 }
 
 #[inline(always)]
@@ -50,7 +50,7 @@ fn iso_date(text: &str) -> Option<Date> {
     })
 }
 
-fn loose_date_part(text: &str) -> Option<(Date, Option<&str>)> {
+fn loose_date_part(text: &str, year_digits: usize) -> Option<(Date, Option<&str>)> {
     let (negative, unsigned) = match text.as_bytes().first()? {
         b'-' => (true, &text[1..]),
         b'+' => (false, &text[1..]),
@@ -58,7 +58,7 @@ fn loose_date_part(text: &str) -> Option<(Date, Option<&str>)> {
     };
     let end = unsigned.find([' ', 'T']).unwrap_or(unsigned.len());
     let mut parts = unsigned[..end].split('-');
-    let year = number(parts.next()?, 4, 7)?;
+    let year = number(parts.next()?, 4, year_digits)?;
     let month = parts.next().map(|part| number(part, 1, 2));
     let day = parts.next().map(|part| number(part, 1, 2));
     if parts.next().is_some() {
@@ -105,13 +105,17 @@ impl Moment {
 
 /// `2020-01-31 1:02:03.5 Europe/Berlin`, with less of it where Spark takes less.
 pub fn timestamp(text: &str) -> Option<Moment> {
+    let is_padded = !text.starts_with('T');
     let text = trim(text);
+    if is_padded && text.starts_with('T') {
+        return None;
+    }
     let only_time = matches!(text.as_bytes(), [b'T' | b':', ..] | [_, b':', ..] | [_, _, b':', ..]);
     if only_time {
         let (micros, zone) = time(text.strip_prefix('T').unwrap_or(text))?;
         return Some(Moment { local: micros, zone, only_time });
     }
-    let (date, rest) = date_part(text)?;
+    let (date, rest) = date_part(text, 6)?;
     let days = i64::from(civil::checked_days(date.year, date.month, date.day)?);
     let midnight = days.checked_mul(DAY)?;
     let (micros, zone) = match rest {
@@ -149,7 +153,7 @@ fn time(text: &str) -> Option<(i64, Option<Zone>)> {
     if hour > 23 || minute > 59 || second > 59 {
         return None;
     }
-    let zone = match if rest.is_empty() { rest } else { rest.trim() } {
+    let zone = match if rest.is_empty() { rest } else { rest.trim_matches(|c| c <= ' ') } {
         "" => None,
         "Z" => Some(Zone::UTC),
         name => Some(Zone::find(name)?),

@@ -49,6 +49,8 @@ pub struct Pattern {
     pub(super) legacy_items: Option<Vec<Item>>,
     /// The legacy parser of JSON and CSV carries excess fields over, and reads `S` as a fraction.
     pub(super) is_lenient: bool,
+    /// Spark writes weekdays and quarters, but does not parse them.
+    is_only_for_writing: bool,
     /// With an era, `y` counts within it.
     pub(super) has_era: bool,
     pub(super) names: &'static Names,
@@ -81,6 +83,7 @@ impl Pattern {
             (_, Err(error)) => return Err(error),
         };
         let has_era = fields(&items).iter().any(|(letter, _)| *letter == 'G');
+        let is_only_for_writing = fields(&items).iter().any(|(letter, _)| "EFQq".contains(*letter));
         let (names, text) = (Names::english(), text.to_owned());
         Ok(Self {
             policy,
@@ -88,6 +91,7 @@ impl Pattern {
             items,
             legacy_items,
             is_lenient: false,
+            is_only_for_writing,
             has_era,
             names,
             text,
@@ -107,6 +111,15 @@ impl Pattern {
             return Err(Condition::unsupported(format!("the pattern {text} in the locale {locale}")));
         }
         Ok(Self { is_lenient: true, names: names.unwrap_or(pattern.names), ..pattern })
+    }
+
+    #[inline]
+    pub(crate) fn check_readable(&self) -> Result<(), Condition> {
+        match self.is_only_for_writing {
+            false => Ok(()),
+            true if self.legacy_items.is_some() => Err(only_legacy(&self.text)),
+            true => Err(unrecognized(&self.text)),
+        }
     }
 
     pub fn text(&self) -> &str {

@@ -35,6 +35,7 @@ impl Pattern {
         if self.policy == ParserPolicy::Legacy {
             return Ok(self.read_legacy(text));
         }
+        self.check_readable()?;
         if self.fixed.items == self.items.len()
             && let Some(local) = self.fixed.read(text.as_bytes())
         {
@@ -43,17 +44,32 @@ impl Pattern {
         let mut fields = Fields::default();
         let rest = self.read_items(&self.items, text, &mut fields);
         let moment = rest.filter(|rest| rest.is_empty()).and_then(|_| self.moment(fields));
-        if moment.is_none() && self.policy == ParserPolicy::Exception && self.read_legacy(text).is_some() {
-            let message = format!(
-                "only the legacy parser reads '{text}'; set spark.sql.legacy.timeParserPolicy to LEGACY or CORRECTED"
-            );
-            let name = "INCONSISTENT_BEHAVIOR_CROSS_VERSION.PARSE_DATETIME_BY_NEW_PARSER";
-            return Err(Condition::new(name, "42K0B", message)
-                .with("datetime", format!("'{text}'"))
-                .with("config", "\"spark.sql.legacy.timeParserPolicy\"")
-                .raised_as(UPGRADE));
+        if moment.is_none() {
+            self.check_legacy(text)?;
         }
         Ok(moment)
+    }
+
+    /// The days since 1970 that a text names.
+    #[inline]
+    pub(crate) fn read_date(&self, text: &str) -> Result<Option<i32>, Condition> {
+        Ok(self.read(text)?.and_then(|moment| moment.local.div_euclid(DAY).try_into().ok()))
+    }
+
+    /// Under the policy `EXCEPTION`, fails for a text that the legacy parser reads.
+    pub(crate) fn check_legacy(&self, text: &str) -> Result<(), Condition> {
+        if self.policy != ParserPolicy::Exception || self.read_legacy(text).is_none() {
+            return Ok(());
+        }
+
+        let message = format!(
+            "only the legacy parser reads '{text}'; set spark.sql.legacy.timeParserPolicy to LEGACY or CORRECTED"
+        );
+        let name = "INCONSISTENT_BEHAVIOR_CROSS_VERSION.PARSE_DATETIME_BY_NEW_PARSER";
+        Err(Condition::new(name, "42K0B", message)
+            .with("datetime", format!("'{text}'"))
+            .with("config", "\"spark.sql.legacy.timeParserPolicy\"")
+            .raised_as(UPGRADE))
     }
 
     fn moment(&self, mut fields: Fields) -> Option<Moment> {

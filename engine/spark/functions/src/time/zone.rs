@@ -24,7 +24,7 @@ impl Zone {
     }
 
     pub fn find(name: &str) -> Option<Self> {
-        Some(match FileZone::find(name.trim())? {
+        Some(match FileZone::find(name.trim_matches(|c| c <= ' '))? {
             FileZone::Fixed(seconds) => Self::Fixed(seconds * SECOND),
             FileZone::Region(region) => Self::Named(region),
         })

@@ -77,7 +77,7 @@ impl Names<'_> {
                     Condition,
                 >>(
                 )?;
-                let over = Over { within_group: Vec::new(), partition_by, order_by, frame: None };
+                let over = Over { partition_by, order_by, ..Over::default() };
                 window(name, arguments, *distinct, None, *ignore_nulls, over, self.session)
             }
             Expression::Function {

@@ -6,9 +6,10 @@ use crate::resolve::Resolver;
 use crate::scope::Scope;
 use arrow::datatypes::IntervalMonthDayNano;
 use datafusion::common::ScalarValue;
-use datafusion::logical_expr::{WindowFrame, WindowFrameBound, WindowFrameUnits};
+use datafusion::logical_expr::{Expr, WindowFrame, WindowFrameBound, WindowFrameUnits};
+use firesteel_spark_functions::time::zone::Zone;
 use firesteel_spark_functions::{self as functions, Kind, Order, Over};
-use firesteel_spark_tree::{DataType, Expression, Frame, FrameBound, FrameUnit, SortOrder};
+use firesteel_spark_tree::{DataType, Expression, Frame, FrameBound, FrameUnit, IntervalUnit, SortOrder};
 
 const DAY_MICROS: i64 = 86_400_000_000;
 
@@ -41,20 +42,50 @@ impl Resolver<'_> {
         if !keys.is_empty() {
             words.push(format!("ORDER BY {}", keys.join(", ")));
         }
+        let written = frame;
         let (frame, shown) = match frame {
             Some(frame) => self.frame(frame, &orders).map(|(frame, shown)| (Some(frame), shown))?,
             None => (None, self.default_frame(&name, arguments, !orders.is_empty())?),
         };
         words.push(shown);
+        let zoned_bounds = match (written, &frame, &orders[..]) {
+            (Some(written), Some(frame), [order]) if self.depends_on_zone(frame, order) => {
+                Some([self.bound_time(&written.lower, order)?, self.bound_time(&written.upper, order)?])
+            }
+            _ => None,
+        };
         let frame = self.searchable(frame, orders.first_mut())?;
         let over = Over {
             partition_by: partitions.iter().map(|value| functions::equality_key(&value.typed)).collect(),
             order_by: orders.iter().map(Order::sort).collect(),
             frame,
             within_group: Vec::new(),
+            zoned_bounds,
         };
         let value = self.function(function, Some(over), names)?;
         Ok(Value::new(value.typed, format!("{} OVER ({})", value.text, words.join(" "))))
+    }
+
+    /// DataFusion counts days and months in UTC, and Spark on the session's clocks.
+    fn depends_on_zone(&self, frame: &WindowFrame, order: &Order) -> bool {
+        let zone = Zone::find(&self.session.time_zone).unwrap_or(Zone::UTC);
+        let depends = |bound: &WindowFrameBound| match bound {
+            WindowFrameBound::Preceding(ScalarValue::IntervalMonthDayNano(Some(distance)))
+            | WindowFrameBound::Following(ScalarValue::IntervalMonthDayNano(Some(distance))) => match zone {
+                Zone::Fixed(offset) => offset != 0 && distance.months != 0,
+                Zone::Named(_) => distance.months != 0 || distance.days != 0,
+            },
+            _ => false,
+        };
+        order.value.data_type == DataType::Timestamp
+            && (depends(&frame.start_bound) || depends(&frame.end_bound))
+    }
+
+    /// The time at which a row's frame begins or ends.
+    fn bound_time(&mut self, bound: &FrameBound, order: &Order) -> Result<Expr> {
+        let FrameBound::Offset(offset) = bound else { return Ok(order.value.expr.clone()) };
+        let offset = self.value(offset, Names::of(&Scope::default()))?.typed;
+        Ok(self.call(if order.descending { "-" } else { "+" }, [order.value.clone(), offset])?.expr)
     }
 
     /// DataFusion searches a RANGE only among numbers, texts, truth values and dates. An interval is ordered by its count of months or
@@ -109,6 +140,20 @@ impl Resolver<'_> {
         if !by_rows && orders.is_empty() {
             return Err(wrong_frame("RANGE_FRAME_WITHOUT_ORDER", "a RANGE needs a window with an order"));
         }
+        if let (FrameBound::Offset(lower), FrameBound::Offset(upper), [order]) =
+            (&frame.lower, &frame.upper, orders)
+            && matches!(order.value.data_type, DataType::Date | DataType::Timestamp | DataType::TimestampNtz)
+            && !by_rows
+        {
+            let mut type_of =
+                |bound| self.value(bound, Names::of(&Scope::default())).map(|own| own.typed.data_type);
+            let (lower, upper) = (type_of(lower)?, type_of(upper)?);
+            if lower != upper && (is_interval(&lower) || is_interval(&upper)) {
+                let message = "the two bounds of a RANGE need the same unit, such as hours";
+                return Err(wrong_frame("SPECIFIED_WINDOW_FRAME_DIFF_TYPES", message));
+            }
+        }
+
         let unbounded = ScalarValue::UInt64(None);
         let mut bound = |bound: &FrameBound, open: WindowFrameBound, side: &str| match bound {
             FrameBound::Unbounded => Ok((open, format!("UNBOUNDED {side}"))),
@@ -152,7 +197,9 @@ impl Resolver<'_> {
                     .ok_or_else(no_constant)?
             }
             Some([order]) => {
-                interval(&order.value.data_type, &known(&distance.data_type)?).ok_or_else(|| {
+                let has_hours = matches!(distance.data_type, DataType::DayTimeInterval { to, .. } if to != IntervalUnit::Day);
+                let found = interval(&order.value.data_type, &known(&distance.data_type)?);
+                found.filter(|_| !has_hours || order.value.data_type != DataType::Date).ok_or_else(|| {
                     wrong_frame(
                         "RANGE_FRAME_INVALID_TYPE",
                         "the bound of a RANGE does not fit the type that is ordered by",

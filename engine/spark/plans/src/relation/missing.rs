@@ -2,7 +2,7 @@
 
 use super::columns::all_of;
 use crate::expression::{Value, int};
-use crate::faults::Result;
+use crate::faults::{Fault, Result};
 use crate::resolve::Resolver;
 use crate::rows::Rows;
 use crate::scope::Column;
@@ -17,6 +17,15 @@ fn is_of_the_kind(value: &Typed, column: &Column) -> bool {
 
 fn place(chosen: &[Value], column: &Column) -> Option<usize> {
     chosen.iter().position(|value| value.column.as_ref().is_some_and(|chosen| chosen.id == column.id))
+}
+
+/// Only whole columns are changed, so a field of a struct would stay as it is.
+fn refuse_fields(chosen: &[Value], names: &[String]) -> Result<()> {
+    let field = chosen.iter().zip(names).find(|(value, name)| value.column.is_none() && name.contains('.'));
+    let Some((_, name)) = field else { return Ok(()) };
+    let message =
+        format!("`fillna` and `replace` change no field of a struct, such as {name}; use `withField`");
+    Err(Fault::new("UNSUPPORTED_FEATURE.REPLACE_NESTED_COLUMN", "0A000", message))
 }
 
 impl Resolver<'_> {
@@ -39,6 +48,7 @@ impl Resolver<'_> {
     /// One value fills the columns of its kind; of several each fills its own.
     pub(super) fn fill(&mut self, rows: Rows, names: &[String], values: &[Literal]) -> Result<Rows> {
         let chosen = self.chosen(&rows, names)?;
+        refuse_fields(&chosen, names)?;
         self.map_columns(rows, |column| {
             let value =
                 place(&chosen, column).and_then(|at| values.get(if values.len() == 1 { 0 } else { at }));
@@ -82,6 +92,7 @@ impl Resolver<'_> {
         pairs: &[(Literal, Literal)],
     ) -> Result<Rows> {
         let chosen = self.chosen(&rows, names)?;
+        refuse_fields(&chosen, names)?;
         self.map_columns(rows, |column| {
             let mut branches = Vec::new();
             for (old, new) in pairs.iter().filter(|_| place(&chosen, column).is_some()) {

@@ -1,10 +1,13 @@
 //! Columns that grow value by value.
 
+use super::variant;
+use crate::json::Json;
+use crate::time::interval::{self, Units};
 use arrow::array::{
     Array, ArrayRef, BinaryBuilder, BooleanBuilder, Date32Builder, Decimal128Builder,
     DurationMicrosecondBuilder, Float32Builder, Float64Builder, Int8Builder, Int16Builder, Int32Builder,
-    Int64Builder, IntervalYearMonthBuilder, ListArray, MapArray, NullArray, StringBuilder, StructArray,
-    Time64NanosecondBuilder, TimestampMicrosecondBuilder,
+    Int64Builder, IntervalMonthDayNanoBuilder, IntervalYearMonthBuilder, ListArray, MapArray, NullArray,
+    StringBuilder, StructArray, Time64NanosecondBuilder, TimestampMicrosecondBuilder,
 };
 use arrow::buffer::{NullBuffer, OffsetBuffer};
 use arrow::datatypes::{DataType, FieldRef, Fields, IntervalUnit, TimeUnit};
@@ -12,9 +15,6 @@ use arrow::error::ArrowError;
 use datafusion::common::HashMap;
 use datafusion::common::not_impl_err;
 use datafusion::error::Result;
-use firesteel_spark_functions::formats::variant;
-use firesteel_spark_functions::json::Json;
-use firesteel_spark_functions::time::interval::{self, Units};
 use firesteel_spark_tree::DataType as SparkType;
 use std::sync::Arc;
 
@@ -43,6 +43,7 @@ pub enum Column {
     },
     Months(IntervalYearMonthBuilder, Units),
     Micros(DurationMicrosecondBuilder, Units),
+    Calendar(IntervalMonthDayNanoBuilder),
     List(List),
     Map(List),
     Struct(Struct),
@@ -58,7 +59,6 @@ pub struct List {
 
 pub struct Struct {
     pub fields: Named,
-    kinds: Fields,
     pub is_variant: bool,
     are_there: Vec<bool>,
 }
@@ -68,7 +68,8 @@ pub struct Named {
     pub columns: Vec<Column>,
     pub places: HashMap<String, usize>,
     /// For the reader of JSON: where each column's value is in the object that it reads.
-    pub found: Vec<Option<usize>>,
+    pub(super) found: Vec<Option<usize>>,
+    pub(super) kinds: Fields,
 }
 
 impl Named {
@@ -76,8 +77,15 @@ impl Named {
         Ok(Self {
             columns: fields.iter().map(|field| Column::new(field.data_type())).collect::<Result<_>>()?,
             found: vec![None; fields.len()],
+            kinds: fields.clone(),
             places: fields.iter().enumerate().map(|(at, field)| (field.name().clone(), at)).collect(),
         })
+    }
+
+    /// Adds NULL to each column but `skipped`.
+    pub fn nulls(&mut self, skipped: Option<usize>) -> Result<()> {
+        let mut columns = self.columns.iter_mut().enumerate().filter(|(at, _)| Some(*at) != skipped);
+        columns.try_for_each(|(_, column)| column.null())
     }
 
     /// Arrow's types do not have the units of intervals. `declared` is a struct.
@@ -169,11 +177,13 @@ impl Column {
             DataType::Duration(TimeUnit::Microsecond) => {
                 Self::Micros(DurationMicrosecondBuilder::new(), Units::DAY_TO_SECOND)
             }
+            DataType::Interval(IntervalUnit::MonthDayNano) => {
+                Self::Calendar(IntervalMonthDayNanoBuilder::new())
+            }
             DataType::List(field) => Self::List(List::new(field)?),
             DataType::Map(field, false) => Self::Map(List::new(field)?),
             DataType::Struct(fields) => Self::Struct(Struct {
                 fields: Named::new(fields)?,
-                kinds: fields.clone(),
                 is_variant: variant::is_variant(data_type),
                 are_there: Vec::new(),
             }),
@@ -198,9 +208,26 @@ impl Column {
         }
     }
 
-    /// Adds the interval of a text, if this is a column of intervals and the text is one.
+    /// Gives the columns of intervals these units, in their order.
+    pub(crate) fn take_units(&mut self, all: &mut dyn Iterator<Item = Units>) {
+        match self {
+            Self::Months(_, units) | Self::Micros(_, units) => *units = all.next().unwrap_or(*units),
+            Self::Struct(row) => row.fields.columns.iter_mut().for_each(|column| column.take_units(all)),
+            Self::List(list) | Self::Map(list) => list.elements.take_units(all),
+            _ => {}
+        }
+    }
+
+    /// Adds the interval or the time of day of a text, if this is a column of such values and the text is one.
     pub fn add_interval(&mut self, text: &str) -> bool {
         match self {
+            Self::Time(values) => {
+                crate::kernels::times::parse_time(text).map(|nanos| values.append_value(nanos)).is_some()
+            }
+            Self::Calendar(values) => {
+                values.append_option(interval::parse_calendar(text));
+                true
+            }
             Self::Months(values, units) => {
                 let months = interval::parse(text, *units).and_then(|months| i32::try_from(months).ok());
                 months.map(|months| values.append_value(months)).is_some()
@@ -212,7 +239,7 @@ impl Column {
         }
     }
 
-    pub fn len(&self) -> usize {
+    fn len(&self) -> usize {
         use arrow::array::ArrayBuilder;
         match self {
             Self::Nothing(length) => *length,
@@ -228,6 +255,7 @@ impl Column {
             Self::Binary(values) => values.len(),
             Self::Date(values) => values.len(),
             Self::Time(values) => values.len(),
+            Self::Calendar(values) => values.len(),
             Self::Months(values, _) => values.len(),
             Self::Micros(values, _) => values.len(),
             Self::Timestamp { values, .. } => values.len(),
@@ -236,6 +264,7 @@ impl Column {
         }
     }
 
+    #[inline]
     pub fn null(&mut self) -> Result<()> {
         match self {
             Self::Nothing(length) => *length += 1,
@@ -251,6 +280,7 @@ impl Column {
             Self::Binary(values) => values.append_null(),
             Self::Date(values) => values.append_null(),
             Self::Time(values) => values.append_null(),
+            Self::Calendar(values) => values.append_null(),
             Self::Months(values, _) => values.append_null(),
             Self::Micros(values, _) => values.append_null(),
             Self::Timestamp { values, .. } => values.append_null(),
@@ -279,6 +309,7 @@ impl Column {
             Self::Binary(values) => Arc::new(values.finish()),
             Self::Date(values) => Arc::new(values.finish()),
             Self::Time(values) => Arc::new(values.finish()),
+            Self::Calendar(values) => Arc::new(values.finish()),
             Self::Months(values, _) => Arc::new(values.finish()),
             Self::Micros(values, _) => Arc::new(values.finish()),
             Self::Timestamp { values, .. } => Arc::new(values.finish()),
@@ -295,9 +326,9 @@ impl Column {
             Self::Struct(row) => {
                 let columns = row.fields.columns.iter_mut().map(Self::finish).collect();
                 let (length, nulls) = (row.are_there.len(), nulls(&mut row.are_there));
-                match row.kinds.is_empty() {
+                match row.fields.kinds.is_empty() {
                     true => Arc::new(StructArray::new_empty_fields(length, nulls)),
-                    false => Arc::new(StructArray::new(row.kinds.clone(), columns, nulls)),
+                    false => Arc::new(StructArray::new(row.fields.kinds.clone(), columns, nulls)),
                 }
             }
         }
