@@ -19,5 +19,5 @@ if [ "$(cat "$dir/tools" 2>/dev/null)" != "$tools" ]; then
 fi
 git ls-files -z '*.py' | xargs -0 "$dir/bin/ruff" format --quiet --check
 git ls-files -z '*.py' | xargs -0 "$dir/bin/ruff" check --quiet
-{ git ls-files -z '*.py' ':!:tests/*' ':!:*/tests/*' && git ls-files -z 'tests/pyspark/programs/*.py'; } |
+{ git ls-files -z '*.py' ':!:tests/*' ':!:*/tests/*' && git ls-files -z 'tests/pyspark/programs/*.py' 'tests/pyspark/readers/*.py' ':!:*/test_*.py'; } |
     xargs -0 "$dir/bin/mypy" --no-error-summary --cache-dir "$dir/cache"

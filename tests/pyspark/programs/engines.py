@@ -33,8 +33,8 @@ class Engine(Protocol):
     def answers(self, programs: Sequence[Lines]) -> list[Answer]: ...
 
 
-def digest(lines: Lines) -> str:
-    return hashlib.sha256("\n".join([PRELUDE, *lines]).encode()).hexdigest()[:20]
+def digest(lines: Lines, prelude: str = PRELUDE) -> str:
+    return hashlib.sha256("\n".join([prelude, *lines]).encode()).hexdigest()[:20]
 
 
 def wait(process: subprocess.Popen[bytes], answers: Path) -> None:
@@ -85,21 +85,21 @@ class Command:
 class Cached:
     """Asks for each program once, and keeps the answers in a file of JSON lines."""
 
-    def __init__(self, path: Path, engine: Engine | None) -> None:
-        self._path, self._engine = path, engine
+    def __init__(self, path: Path, engine: Engine | None, prelude: str = PRELUDE) -> None:
+        self._path, self._engine, self._prelude = path, engine, prelude
         lines = path.read_text(encoding="utf-8").split("\n")[:-1] if path.exists() else []
         self._known = {key: [Outcome(*pair) for pair in answer] for key, answer in map(json.loads, lines)}
 
     def answers(self, programs: Sequence[Lines]) -> list[Answer]:
-        missing = {key: lines for lines in programs if (key := digest(lines)) not in self._known}
+        missing = {key: lines for lines in programs if (key := digest(lines, self._prelude)) not in self._known}
         if missing:
             if self._engine is None:
                 raise EngineError(
                     f"{self._path} has no answer to {len(missing)} of the programs. If the generator has changed, "
-                    "record the answers anew with --spark (tests/pyspark/programs/README.md)."
+                    "record the answers anew with --spark, as its README.md says."
                 )
             found = dict(zip(missing, self._engine.answers(list(missing.values())), strict=True))
             self._known |= found
             with self._path.open("a", encoding="utf-8") as file:
                 file.writelines(json.dumps(entry) + "\n" for entry in found.items())
-        return [self._known[digest(lines)] for lines in programs]
+        return [self._known[digest(lines, self._prelude)] for lines in programs]

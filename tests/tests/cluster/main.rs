@@ -61,6 +61,7 @@ mod pyspark_releases;
 mod questions;
 mod queues;
 mod random_programs;
+mod random_readers;
 mod rdd;
 mod reference;
 mod release;
