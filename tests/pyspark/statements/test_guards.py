@@ -97,7 +97,7 @@ def test_a_mistyped_option_does_not_widen_an_overwrite_of_files(tmp_path):
         "CREATE TABLE strict (id BIGINT NOT NULL)",
         "CREATE TABLE strict (r ARRAY<STRUCT<id: BIGINT NOT NULL>>)",
         "CREATE TABLE strict (id BIGINT) TBLPROPERTIES (delta.appendOnly = true)",
-        "CREATE TABLE strict USING orc TBLPROPERTIES (delta.enableChangeDataFeed = true) AS SELECT 1 id",
+        "CREATE TABLE strict TBLPROPERTIES (delta.enableChangeDataFeed = true) AS SELECT 1 id",
         "ALTER TABLE loose SET TBLPROPERTIES (delta.appendOnly = true)",
         "ALTER TABLE loose ADD COLUMNS (n INT NOT NULL)",
         "SELECT * FROM loose WITH ('readChangeFeed' = 'true')",
@@ -186,3 +186,8 @@ def test_keys_that_would_protect_rows_of_a_database_are_not_ignored(tmp_path):
     with refused("secure_delete"):
         rows.limit(1).write.jdbc(f"{url}?secure_delete=true", "t", "overwrite")
     assert first_session.read.jdbc(url, "t").count() == 3
+
+
+def test_the_schema_of_a_dataframe_promises_nothing():
+    first_session.catalog.createTable("of_a_frame", schema=first_session.range(1).schema)
+    first_session.sql("INSERT INTO of_a_frame VALUES (NULL)")

@@ -85,7 +85,10 @@ impl Connector for FileConnector {
         check_no_transforms(&new)?;
         let format = cx.format_or_default(new.format.as_deref());
         check_no_lake_options(format, &new.options)?;
-        check_no_lake_properties(format, &new.properties)?;
+        // Whoever names the format may mean them for a later `CONVERT TO DELTA`.
+        if new.format.is_none() {
+            check_no_lake_properties(format, &new.properties)?;
+        }
 
         if new.query.is_none() {
             return create::declare(cx, new);
