@@ -130,9 +130,10 @@ pub struct NewSync {
     queue: Option<String>,
     #[arg(long, value_name = "N", default_value = "1")]
     cores: u32,
-    /// What it does when messages or changes are lost
-    #[arg(long, value_name = "WHAT", value_parser = ["stop", "continue"], default_value = "stop")]
-    on_loss: String,
+    /// Stop if messages or changes are lost; false goes on without them
+    #[arg(long, value_name = "BOOL", action = clap::ArgAction::Set, num_args = 0..=1, require_equals = true)]
+    #[arg(default_value = "true", default_missing_value = "true")]
+    stop_on_loss: bool,
     /// A setting of its application, such as the keys of an object store
     #[arg(short, long, value_name = "KEY=VALUE")]
     pub conf: Vec<String>,
@@ -263,7 +264,7 @@ impl NewSync {
             every_ms: sync::parse_interval_ms(&self.every)?,
             queue: self.queue.unwrap_or_default(),
             cores: self.cores,
-            stops_on_loss: self.on_loss == "stop",
+            stops_on_loss: self.stop_on_loss,
         };
         definition.validate().map(|()| definition)
     }
