@@ -372,9 +372,11 @@ impl Resolver<'_> {
         if let Some(keys) = keys.as_deref().filter(|keys| !keys.is_empty()) {
             // Rows that tie stay as they came.
             let number = rows.number()?;
-            // A source's count is only an upper bound of the partitions that it has listed.
-            let pads = rows.takes_any_step() && function.eval_type != PythonFunction::SOURCE_READ;
-            if pads && let Some(Layout { count: Some(count), .. }) = &layout {
+            // The greatest count stands for as many partitions as there are keys, none of which is empty.
+            if let Some(Layout { count: Some(count), .. }) = &layout
+                && *count < i32::MAX as u32
+                && rows.takes_any_step()
+            {
                 rows.step(|plan| with_row_in_each_partition(plan, &keys[0], *count))?;
                 work.row_number = Some(number.clone());
             }
