@@ -2,7 +2,7 @@
 
 use crate::call::Call;
 use crate::error::{Result, engine};
-use crate::formats::clock::Patterns;
+use crate::formats::clock::{ISO_DATE, ISO_TIMESTAMP_NTZ, Patterns, iso_timestamp};
 use crate::formats::options::flag;
 use crate::time::interval::Units;
 use crate::time::pattern::{ParserPolicy, Pattern};
@@ -104,15 +104,10 @@ impl DocumentOptions {
         let or = |pattern: &GivenPattern, default, policy| {
             pattern.clone()?.map_or_else(|| Pattern::of_option(default, policy, "en"), Ok)
         };
-        // Offsets from before standard time have seconds.
-        let timestamp = match self.policy {
-            ParserPolicy::Legacy => "yyyy-MM-dd'T'HH:mm:ss.SSSXXX",
-            _ => "yyyy-MM-dd'T'HH:mm:ss.SSSXXXXX",
-        };
         Ok([
-            or(&self.date, "yyyy-MM-dd", self.policy)?,
-            or(&self.timestamp, timestamp, self.policy)?,
-            or(&self.timestamp_ntz, "yyyy-MM-dd'T'HH:mm:ss.SSS", ParserPolicy::Corrected)?,
+            or(&self.date, ISO_DATE, self.policy)?,
+            or(&self.timestamp, iso_timestamp(self.policy), self.policy)?,
+            or(&self.timestamp_ntz, ISO_TIMESTAMP_NTZ, ParserPolicy::Corrected)?,
         ])
     }
 }

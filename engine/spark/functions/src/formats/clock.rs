@@ -8,8 +8,16 @@ use crate::time::{DAY, parse};
 use firesteel_spark_tree::{Condition, Options};
 use serde::{Deserialize, Serialize};
 
-const ISO_DATE: &str = "yyyy-MM-dd";
-const LEGACY_TIMESTAMP: &str = "yyyy-MM-dd'T'HH:mm:ss.SSSXXX";
+pub(crate) const ISO_DATE: &str = "yyyy-MM-dd";
+pub(crate) const ISO_TIMESTAMP_NTZ: &str = "yyyy-MM-dd'T'HH:mm:ss.SSS";
+
+/// The default pattern of timestamps. Offsets from before standard time have seconds, which the legacy formatter lacks.
+pub(crate) fn iso_timestamp(policy: ParserPolicy) -> &'static str {
+    match policy {
+        ParserPolicy::Legacy => "yyyy-MM-dd'T'HH:mm:ss.SSSXXX",
+        _ => "yyyy-MM-dd'T'HH:mm:ss.SSSXXXXX",
+    }
+}
 
 /// What the options say. Without a pattern, whatever a cast takes is taken.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -58,7 +66,7 @@ impl Patterns {
             date_falls_back: falls_back(&self.date)?,
             timestamp_falls_back: falls_back(&self.timestamp)?,
             date: self.date.or_else(|| is_legacy.then(|| ISO_DATE.to_owned())),
-            timestamp: self.timestamp.or_else(|| is_legacy.then(|| LEGACY_TIMESTAMP.to_owned())),
+            timestamp: self.timestamp.or_else(|| is_legacy.then(|| iso_timestamp(self.policy).to_owned())),
             ..self
         })
     }
@@ -92,6 +100,7 @@ impl Patterns {
             zone: Zone::find(&self.zone).unwrap_or(Zone::UTC),
             zone_name: self.zone.clone(),
             now: self.now,
+            policy: self.policy,
             date: compiled(&self.date, self.policy),
             timestamp: compiled(&self.timestamp, self.policy),
             timestamp_ntz: compiled(&self.timestamp_ntz, ntz_policy.unwrap_or_default()),
@@ -120,6 +129,7 @@ pub struct Clock {
     pub zone: Zone,
     zone_name: String,
     now: i64,
+    policy: ParserPolicy,
     date: Compiled,
     timestamp: Compiled,
     timestamp_ntz: Compiled,
@@ -222,8 +232,8 @@ impl Clock {
     /// Appends the text of microseconds.
     pub fn timestamp_writer(&self, is_instant: bool) -> Result<impl Fn(i64, &mut String), Condition> {
         let (given, default, zone, zone_name) = match is_instant {
-            true => (&self.timestamp, "yyyy-MM-dd'T'HH:mm:ss.SSSXXXXX", self.zone, self.zone_name.as_str()),
-            false => (&self.timestamp_ntz, "yyyy-MM-dd'T'HH:mm:ss.SSS", Zone::UTC, "UTC"),
+            true => (&self.timestamp, iso_timestamp(self.policy), self.zone, self.zone_name.as_str()),
+            false => (&self.timestamp_ntz, ISO_TIMESTAMP_NTZ, Zone::UTC, "UTC"),
         };
         let pattern = given.clone().unwrap_or_else(|| Pattern::parse(default))?;
         Ok(move |micros, out: &mut String| pattern.write(micros, &zone, zone_name, out))
