@@ -8,8 +8,8 @@ use datafusion::common::not_impl_err;
 use datafusion::error::Result;
 use firesteel_spark_functions::number_text::{decimal_with_exponent, double, float, whole};
 use firesteel_spark_functions::time::interval::{self, Units};
+use firesteel_spark_functions::time::write;
 use firesteel_spark_functions::time::zone::Zone;
-use firesteel_spark_functions::time::{DAY, write};
 use firesteel_spark_tree::{DataType as Spark, Field as SparkField};
 
 /// Appends the value of a row that is not NULL.
@@ -75,9 +75,7 @@ pub fn formatter<'a>(column: &'a dyn Array, data_type: &Spark, clock: &'a Clock)
             clock.timestamp_writer(zone.is_some()).map_err(raised)?,
         ),
         (DataType::Date32, _) if let Some(pattern) = clock.date_pattern().map_err(raised)? => {
-            each(column.as_primitive::<Date32Type>(), |days, out| {
-                pattern.write_local(i64::from(days).saturating_mul(DAY), out)
-            })
+            each(column.as_primitive::<Date32Type>(), |days, out| pattern.write_date(days, out))
         }
         (DataType::Interval(_), &Spark::YearMonthInterval { from, to }) => {
             each(column.as_primitive::<IntervalYearMonthType>(), move |months, out| {

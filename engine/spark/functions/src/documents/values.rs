@@ -4,7 +4,6 @@ use super::options::DocumentOptions;
 use crate::call::Call;
 use crate::error::Result;
 use crate::text::{Cells, Spelling, Style};
-use crate::time::DAY;
 use crate::time::interval::Units;
 use crate::time::pattern::Pattern;
 use arrow::array::{Array, AsArray};
@@ -98,10 +97,7 @@ impl Values<'_> {
         let ([date, timestamp, ntz], options) = (&self.writer.patterns, &self.writer.options);
         let micros = || self.array.as_primitive::<TimestampMicrosecondType>().value(row);
         match (self.data_type, &self.shape) {
-            (DataType::Date32, _) => date.write_local(
-                i64::from(self.array.as_primitive::<Date32Type>().value(row)).saturating_mul(DAY),
-                out,
-            ),
+            (DataType::Date32, _) => date.write_date(self.array.as_primitive::<Date32Type>().value(row), out),
             (DataType::Timestamp(_, Some(_)), _) => {
                 timestamp.write(micros(), &options.zone, &options.zone_id, out)
             }

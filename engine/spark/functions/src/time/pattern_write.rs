@@ -24,7 +24,22 @@ impl Pattern {
     pub fn write(&self, instant: i64, zone: &Zone, zone_id: &str, out: &mut String) {
         let offset = zone.offset(instant);
         let local = instant.saturating_add(offset);
-        let (days, micros) = (local.div_euclid(DAY), local.rem_euclid(DAY));
+        self.write_moment((local.div_euclid(DAY), local.rem_euclid(DAY)), zone, zone_id, offset, out);
+    }
+
+    /// Appends the text of a date, which may be beyond the range of timestamps.
+    pub fn write_date(&self, days: i32, out: &mut String) {
+        self.write_moment((days.into(), 0), &Zone::UTC, "UTC", 0, out);
+    }
+
+    fn write_moment(
+        &self,
+        (days, micros): (i64, i64),
+        zone: &Zone,
+        zone_id: &str,
+        offset: i64,
+        out: &mut String,
+    ) {
         let (year, month, day) = civil::date(days);
         let fields = Fields { days, year, month, day, micros, zone, zone_id, offset };
         let mut items = self.used_items();
