@@ -137,9 +137,7 @@ impl Dialect {
                     let before = tokens.rewritten.len();
                     let end =
                         Quoted { dialect: self, text, breaks, value: &mut tokens.rewritten }.read(at + 1);
-                    if breaks == Breaks::Both {
-                        with_newlines(&mut tokens.rewritten, before);
-                    }
+                    with_newlines(&mut tokens.rewritten, before, breaks);
                     tokens.spans.push(Span { range: before..tokens.rewritten.len(), is_rewritten: true });
                     end
                 }
@@ -348,11 +346,18 @@ impl Quoted<'_> {
     }
 }
 
-fn with_newlines(value: &mut Vec<u8>, start: usize) {
+/// Inside quotes, the file's line break becomes `\n`.
+fn with_newlines(value: &mut Vec<u8>, start: usize, breaks: Breaks) {
+    if !matches!(breaks, Breaks::Both | Breaks::CarriageReturn) {
+        return;
+    }
+
     let mut at = start;
     while let Some(found) = value.get(at..).and_then(|rest| memchr::memchr(b'\r', rest)) {
         at += found;
-        if value.get(at + 1) == Some(&b'\n') {
+        if breaks == Breaks::CarriageReturn {
+            value[at] = b'\n';
+        } else if value.get(at + 1) == Some(&b'\n') {
             value.remove(at);
         }
         at += 1;
