@@ -48,8 +48,7 @@ pub(crate) fn read_partitions(
             "direct_shuffle_partition_id",
             vec![Expression::column("number")],
         )],
-        // However many there are, each is one.
-        partitions: Some(i32::MAX as u32),
+        partitions: Some(Node::PARTITION_FOR_EACH_KEY),
     };
     step(source, PythonFunction::SOURCE_READ, &json!({}), schema, dealt).into()
 }

@@ -315,6 +315,9 @@ pub enum Node {
 }
 
 impl Node {
+    /// As the partitions of [`Self::RepartitionBy`]: one for each key that occurs, and so none without rows.
+    pub const PARTITION_FOR_EACH_KEY: u32 = i32::MAX as u32;
+
     /// The input of a node that has just one.
     pub fn input(&self) -> Option<&Relation> {
         match self {

@@ -16,7 +16,9 @@ use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, LogicalPlanBuil
 use firesteel_operators::PlansItself;
 use firesteel_spark_functions::spark_type;
 use firesteel_spark_python::{self as python, Flow, Language, Meeting, Sorted, Work};
-use firesteel_spark_tree::{DataType, Expression, Field, PythonFunction, PythonKind, Relation, SetOperator};
+use firesteel_spark_tree::{
+    DataType, Expression, Field, Node, PythonFunction, PythonKind, Relation, SetOperator,
+};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -372,9 +374,8 @@ impl Resolver<'_> {
         if let Some(keys) = keys.as_deref().filter(|keys| !keys.is_empty()) {
             // Rows that tie stay as they came.
             let number = rows.number()?;
-            // The greatest count stands for as many partitions as there are keys, none of which is empty.
             if let Some(Layout { count: Some(count), .. }) = &layout
-                && *count < i32::MAX as u32
+                && *count != Node::PARTITION_FOR_EACH_KEY
                 && rows.takes_any_step()
             {
                 rows.step(|plan| with_row_in_each_partition(plan, &keys[0], *count))?;
