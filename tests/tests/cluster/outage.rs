@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 const LIMIT: Duration = Duration::from_secs(120);
 /// The least length of the outage, for a run by hand.
 const OUTAGE_SECONDS: &str = "FIRESTEEL_TEST_OUTAGE_SECONDS";
+const WAITS: &str = "a write waits with its commit";
 /// Its task is under way from before the outage, and ends during it. The commit waits for a leader.
 const WRITER: &str = r#"
 import os, sys, time
@@ -34,10 +35,12 @@ fn work_goes_on_without_masters_and_counts_once() {
     let until_there = |name: &str| {
         wait_for(name, LIMIT, || if dir.join(name).exists() { Ok(()) } else { Err("not there".to_owned()) });
     };
+    let said = |mode: &str| std::fs::read_to_string(dir.join(format!("{mode}.stderr"))).unwrap();
     let script = cluster.script("writer.py", WRITER);
     let writers = ["client", "cluster"].map(|mode| {
         let flags = ["--deploy-mode", mode, "--name", mode, "--num-executors", "1"];
-        let writer = Started::of(submit(&cluster, &flags, &script).arg(mode));
+        let said = std::fs::File::create(dir.join(format!("{mode}.stderr"))).unwrap();
+        let writer = Started::as_it_is(submit(&cluster, &flags, &script).arg(mode).stderr(said));
         until_there(&format!("{mode}.begun"));
         writer
     });
@@ -66,7 +69,10 @@ fn work_goes_on_without_masters_and_counts_once() {
     cluster.masters.iter_mut().for_each(|master| master.kill());
     drivers(&cluster, 0);
     std::fs::write(dir.join("go"), "").unwrap();
-    until_there("client.computed");
+    wait_for("a commit that waits", LIMIT, || match said("client") {
+        text if text.contains(WAITS) => Ok(()),
+        text => Err(text),
+    });
     until_there("cluster.computed");
     kernel.begin("print(spark.table('t').count())");
     let least = std::env::var(OUTAGE_SECONDS).map_or(0, |seconds| seconds.parse().unwrap());
@@ -79,7 +85,8 @@ fn work_goes_on_without_masters_and_counts_once() {
     assert_eq!(kernel.output(), "3");
     for (mode, writer) in ["client", "cluster"].into_iter().zip(writers) {
         let run = writer.finish();
-        assert!(run.code == 0 && !run.stderr.contains("WARN"), "{mode}: {}", run.stderr);
+        let has_other_warning = said(mode).lines().any(|line| line.contains("WARN") && !line.contains(WAITS));
+        assert!(run.code == 0 && !has_other_warning, "{mode}: {}", said(mode));
         assert_eq!(named_application(&cluster, mode)["state"], "FINISHED");
         let count = format!(
             "rows = spark.read.parquet('{}/{mode}'); print(rows.count(), rows.distinct().count())",

@@ -15,6 +15,9 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
+/// A commit waits for an election without a word.
+const SILENT_WAIT: Duration = Duration::from_secs(5);
+
 /// Masters of an older release never answer an exclusion.
 const EXCLUSION_PATIENCE: Duration = Duration::from_secs(2);
 
@@ -103,7 +106,16 @@ impl Attached {
     /// own failure, after which a retry may write the same rows. So this waits until a leader answers.
     pub(crate) async fn may_commit(&self) -> bool {
         let Line::Master(link) = &self.line else { return true };
-        link.has_ended().await.is_ok_and(|has_ended| !has_ended)
+        let mut has_ended = std::pin::pin!(link.has_ended());
+        let answer = match tokio::time::timeout(SILENT_WAIT, &mut has_ended).await {
+            Ok(answer) => answer,
+            Err(_) => {
+                // A notice would travel through the masters.
+                tracing::warn!("no master leads, so a write waits with its commit");
+                has_ended.await
+            }
+        };
+        answer.is_ok_and(|has_ended| !has_ended)
     }
 
     /// Changes what the driver wants of executors. The wish is said whole, so it keeps what was released until that has ended.
