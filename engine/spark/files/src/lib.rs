@@ -6,6 +6,7 @@ mod avro;
 mod codec;
 mod csv;
 mod excel;
+pub mod file_names;
 pub mod format;
 mod infer;
 pub mod instants;

@@ -2,7 +2,7 @@
 
 use firesteel_sources::replacement::is_of_another_definition;
 use firesteel_spark_files::place::{self, Address};
-use firesteel_spark_files::scan::{OF_A_TABLE, ONLY_PARTITIONS, read_partitions};
+use firesteel_spark_files::scan::{JSON_DEFAULTS, OF_A_TABLE, ONLY_PARTITIONS, read_partitions};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::catalog::{Names, Table, local, not_a_table};
 use firesteel_spark_session::errors::of_engine;
@@ -13,7 +13,7 @@ use firesteel_spark_tree::{Condition, DataType, Field, Node, Options};
 pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result<Rows, Condition> {
     let (metadata, files) =
         table.metadata().zip(table.files()).ok_or_else(|| not_a_table(&table.name, "a scan", "its query"))?;
-    let options: Options = names
+    let mut options: Options = names
         .cx
         .hive_read_options(table)
         .into_iter()
@@ -23,6 +23,10 @@ pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result
             firesteel_spark_files::is_built_in(&files.format).then(|| (OF_A_TABLE.to_owned(), String::new())),
         )
         .collect();
+    if files.format.eq_ignore_ascii_case("json") {
+        let defaults = names.cx.json_defaults(table, &metadata.properties, &options)?;
+        options.extend(defaults.map(|record| (JSON_DEFAULTS.to_owned(), record)));
+    }
     let declared = stored(&table.schema, &[]);
     let fields: Vec<_> = declared.iter().cloned().map(Field::with_lengths_in_metadata).collect();
     let schema = DataType::Struct(fields.clone());
@@ -38,7 +42,6 @@ pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result
         // A store that cannot be opened must not look like a table without files.
         names.cx.check_store(&files.location)?;
         names.cx.with_files(async |own| own.location(&files.location))?;
-        let mut options = options;
         options.extend(names.cx.scanned_partitions(table)?.map(|list| (ONLY_PARTITIONS.to_owned(), list)));
         names.cx.read(Some(&files.format), Some(&schema), &options, paths)
     };

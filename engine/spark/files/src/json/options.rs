@@ -3,6 +3,7 @@
 use crate::Files;
 use crate::options::{self, Mode, flag};
 use crate::patterns;
+use crate::scan::JSON_DEFAULTS;
 use crate::text::Charset;
 use firesteel_sources::files::ignored::IgnoredFiles;
 use firesteel_spark_functions::formats::json_values::JsonRules;
@@ -27,6 +28,9 @@ pub struct JsonReadOptions {
     pub intervals: Option<String>,
     /// The column that takes each record as one variant.
     pub single_variant: Option<String>,
+    /// See [`JSON_DEFAULTS`].
+    #[serde(default)]
+    pub defaults: Option<String>,
 }
 
 impl JsonReadOptions {
@@ -58,6 +62,7 @@ impl JsonReadOptions {
             corrupt: options::corrupt_column(options, files),
             drops_nulls: flag(options, "dropfieldifallnull", false)?,
             single_variant: options.get("singlevariantcolumn").cloned(),
+            defaults: options.get(JSON_DEFAULTS).cloned(),
             intervals: options::with_intervals(schema),
             ignored: options::ignored_files(options, files)?,
         })

@@ -16,6 +16,8 @@ pub struct Reader {
     values: JsonValues,
     rows: Rows,
     tape: Tape,
+    /// Of the options' `defaults`.
+    defaults: Tape,
     /// Where the column for malformed records is.
     corrupt: Option<usize>,
     /// A struct of the other columns.
@@ -33,7 +35,13 @@ impl Reader {
         let rows =
             Rows::new(schema, corrupt, reading.mode, batch_size)?.with_units(reading.intervals.as_deref())?;
         let values = JsonValues::new(reading.rules.clone());
-        Ok(Self { values, reading, rows, tape: Tape::default(), corrupt, row_type, mark: &[] })
+        let mut defaults = Tape::default();
+        if let Some(record) = &reading.defaults
+            && defaults.read(record.as_bytes(), 0, reading.rules.grammar).is_none()
+        {
+            return datafusion::common::internal_err!("the defaults of a table are no JSON");
+        }
+        Ok(Self { values, reading, rows, tape: Tape::default(), defaults, corrupt, row_type, mark: &[] })
     }
 
     /// A line, or a file. It is given as bytes if it is not UTF-8.
@@ -87,7 +95,11 @@ impl Reader {
                 }
                 None => true,
             },
-            (Some(at), None) => self.values.fields(json, fields, at, self.corrupt)?,
+            (Some(at), None) => {
+                let defaults =
+                    self.reading.defaults.as_deref().map(|text| Parsed { text, tape: &self.defaults });
+                self.values.fields_or(defaults, json, fields, at, self.corrupt)?
+            }
             (None, _) => fields.nulls(self.corrupt).map(|()| false)?,
         };
 

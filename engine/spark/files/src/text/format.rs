@@ -1,6 +1,7 @@
 //! What a scan of text files reads them as.
 
 use super::{Charset, blocks, lines};
+use crate::file_names::is_foreign;
 use crate::records::{RecordOptions, RecordReader, XmlDocument};
 use crate::rows::Parser;
 use crate::typed::{Part, Typed};
@@ -106,7 +107,16 @@ impl FileReader for Format {
         }
         let at_start = split.range.as_ref().is_none_or(|range| range.start == 0);
         let name_at_start = at_start.then(|| split.file.location.filename().unwrap_or_default());
-        let parser = self.parser(&split.schema, &split.columns, split.batch_size, name_at_start)?;
+        let of_file = match self {
+            // Tasks leave out members that are NULL.
+            Self::Json(reading)
+                if reading.defaults.is_some() && !is_foreign(split.file.location.as_ref()) =>
+            {
+                &Self::Json(Arc::new(json::JsonReadOptions { defaults: None, ..(**reading).clone() }))
+            }
+            _ => self,
+        };
+        let parser = of_file.parser(&split.schema, &split.columns, split.batch_size, name_at_start)?;
         Ok(Box::pin(blocks::batches(split, self.encoding().to_owned(), self.ignored(), parser)))
     }
 }

@@ -138,6 +138,20 @@ impl JsonValues {
         object: usize,
         skipped: Option<usize>,
     ) -> Result<bool> {
+        self.fields_or(None, json, fields, object, skipped)
+    }
+
+    /// The same, with the member of the object `defaults` for each that is missing. As in Spark, a record that does not
+    /// fit gets none.
+    #[inline]
+    pub fn fields_or(
+        &self,
+        defaults: Option<Parsed<'_>>,
+        json: Parsed<'_>,
+        fields: &mut Named,
+        object: usize,
+        skipped: Option<usize>,
+    ) -> Result<bool> {
         let mut fits = true;
         for value in json.tape.members(object) {
             if let Some(&place) = fields.places.get(json.tape.str(json.text, value - 1).as_ref())
@@ -153,10 +167,22 @@ impl JsonValues {
             }
         }
 
+        for (place, (column, value)) in fields.columns.iter_mut().zip(&fields.found).enumerate() {
+            if let Some(at) = value.filter(|_| Some(place) != skipped) {
+                fits &= self.add_or_null(json, column, at)? == Outcome::Fits;
+            }
+        }
+
         for (place, (column, value)) in fields.columns.iter_mut().zip(&mut fields.found).enumerate() {
-            match value.take() {
-                _ if Some(place) == skipped => {}
-                Some(at) => fits &= self.add_or_null(json, column, at)? == Outcome::Fits,
+            if value.take().is_some() || Some(place) == skipped {
+                continue;
+            }
+            let member = |defaults: Parsed<'_>| {
+                let name = fields.kinds[place].name();
+                defaults.tape.members(0).find(|at| defaults.tape.str(defaults.text, at - 1) == name.as_str())
+            };
+            match defaults.filter(|_| fits).and_then(|defaults| Some((defaults, member(defaults)?))) {
+                Some((defaults, at)) => fits &= self.add_or_null(defaults, column, at)? == Outcome::Fits,
                 None => column.null()?,
             }
         }

@@ -1,20 +1,22 @@
 //! Existence defaults: a file that lacks a column reads as the `DEFAULT` with which the column was created or added.
 //!
 //! A scan asks each file for its columns. `ADD COLUMN` notes which writes the table's files are of, because those are known to lack
-//! the column, and a file of JSON cannot tell.
+//! the column, and a file of JSON cannot tell. In another program's JSON, the reader fills each record that lacks the member.
 
 use super::Table;
 use crate::constants::{converted, literal_of};
 use crate::context::StatementContext;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_sources::catalog::Properties;
+use firesteel_spark_files::file_names::{file_name, is_foreign, write_of};
 use firesteel_spark_files::scan::{FileColumns, file_columns};
-use firesteel_spark_tree::{CastMode, Condition, Expression, Field, Literal, quote_text};
+use firesteel_spark_tree::{CastMode, Condition, Expression, Field, Literal, Options, quote_text};
 use percent_encoding::percent_decode_str;
 use std::collections::BTreeSet;
 
 /// Before a column's name, a hidden property: the value as SQL and the writes, in a JSON array.
 const ADDED: &str = "firesteel.table.addedColumn.";
+const TIME_OPTIONS: [&str; 4] = ["dateformat", "timestampformat", "timestampntzformat", "timezone"];
 
 impl StatementContext<'_> {
     /// The properties that record the defaults of `added` for the files that the table has now.
@@ -60,6 +62,33 @@ impl StatementContext<'_> {
         })
     }
 
+    /// The existence defaults of a table of JSON files as one record, written by the table's `options`.
+    pub fn json_defaults(
+        &self,
+        table: &Table,
+        properties: &Properties,
+        options: &Options,
+    ) -> Result<Option<String>, Condition> {
+        let text = |text: &str| Expression::Literal(Literal::String(text.to_owned()));
+        let mut members = Vec::new();
+        for (field, sql, _) in recorded(table, properties) {
+            members
+                .extend([text(&field.name), self.column_default(&field.clone().with_default(Some(&sql)))?]);
+        }
+        if members.is_empty() {
+            return Ok(None);
+        }
+
+        let patterns = options.iter().filter(|(name, _)| TIME_OPTIONS.contains(&name.as_str()));
+        let patterns = Vec::from_iter(patterns.flat_map(|(name, value)| [text(name), text(value)]));
+        let mut arguments = vec![Expression::call("named_struct", members)];
+        arguments.extend((!patterns.is_empty()).then(|| Expression::call("map", patterns)));
+        Ok(match literal_of(&self.value_of(&Expression::call("to_json", arguments))?) {
+            Ok(Literal::String(record)) => Some(record),
+            _ => None,
+        })
+    }
+
     /// For `withColumns` over a scan of the table: each column with an existence default that some of its files lack.
     pub fn filled_columns(
         &self,
@@ -67,16 +96,9 @@ impl StatementContext<'_> {
         properties: &Properties,
         scan: &LogicalPlan,
     ) -> Result<Vec<Expression>, Condition> {
-        let in_files = table.schema.iter().filter(|field| !table.partition_by().contains(&field.name));
         let mut columns = Vec::new();
-        for field in in_files {
-            let record = properties.get(&format!("{ADDED}{}", field.name));
-            let Some(Ok((sql, writes))) =
-                record.map(|json| serde_json::from_str::<(String, BTreeSet<String>)>(json))
-            else {
-                continue;
-            };
-            let lacking = self.files_without(table, scan, field, &writes)?;
+        for (field, sql, writes) in recorded(table, properties) {
+            let lacking = self.files_without(scan, field, &writes)?;
             if lacking.is_empty() {
                 continue;
             }
@@ -100,7 +122,6 @@ impl StatementContext<'_> {
     /// `older_writes` were there before the column.
     fn files_without(
         &self,
-        table: &Table,
         scan: &LogicalPlan,
         column: &Field,
         older_writes: &BTreeSet<String>,
@@ -112,16 +133,6 @@ impl StatementContext<'_> {
         let is_asked = |path: &str| is_foreign(path) || !is_older(path);
         let files = self.with_files(async |files| file_columns(&files, scan, &is_asked).await)?;
 
-        let is_unknown =
-            |file: &&FileColumns| file.columns.is_none() && is_foreign(&file.path) && !is_older(&file.path);
-        let is_json = table.files().is_some_and(|files| files.format.eq_ignore_ascii_case("json"));
-        if let Some(file) = files.iter().find(is_unknown).filter(|_| is_json) {
-            self.engine.notify(format!(
-                "another program has put {} into `{}`; a record of it without `{}` reads as NULL, where Spark gives the default",
-                file_name(&file.path), table.name, column.name
-            ));
-        }
-
         let lacks_it = |file: &FileColumns| match &file.columns {
             Some(names) => !names.iter().any(|name| self.is_same_name(name, &column.name)),
             None => is_older(&file.path),
@@ -130,22 +141,14 @@ impl StatementContext<'_> {
     }
 }
 
-/// Whether its name is not that of a task's file.
-fn is_foreign(path: &str) -> bool {
-    write_of(file_name(path)) == file_name(path)
-}
-
-fn file_name(path: &str) -> &str {
-    path.rsplit('/').next().unwrap_or(path)
-}
-
-/// The id in `part-00000-ID-c000.parquet`. A file with another name is a write of its own.
-fn write_of(name: &str) -> &str {
-    let id = || {
-        let (_, rest) = name.strip_prefix("part-")?.split_once('-')?;
-        let stem = rest.split('.').next()?;
-        // In a partition the number of the file follows a dot.
-        Some(stem.rsplit_once("-c").filter(|(_, number)| number.len() == 3).map_or(stem, |(id, _)| id))
-    };
-    id().filter(|id| id.len() >= 16).unwrap_or(name)
+/// Each column of the files that has an existence default: its SQL, and the writes that were there before it.
+fn recorded<'a>(
+    table: &'a Table,
+    properties: &'a Properties,
+) -> impl Iterator<Item = (&'a Field, String, BTreeSet<String>)> {
+    let in_files = table.schema.iter().filter(|field| !table.partition_by().contains(&field.name));
+    in_files.filter_map(|field| {
+        let (sql, writes) = serde_json::from_str(properties.get(&format!("{ADDED}{}", field.name))?).ok()?;
+        Some((field, sql, writes))
+    })
 }
