@@ -6,13 +6,15 @@ here, so only such functions get it. A mistake in the other direction costs no m
 
 from __future__ import annotations
 
+import array
 import collections
 import dis
 import functools
+import inspect
 import random
 import sys
 from collections.abc import Iterator
-from types import CodeType, FunctionType, MethodType, ModuleType
+from types import CodeType, FunctionType, MemberDescriptorType, MethodType, SimpleNamespace
 from typing import Any
 
 import numpy as np
@@ -20,10 +22,13 @@ import numpy as np
 # Follows the pickle, where `pickle.loads` ignores it. `work.rs` looks for it.
 MARK = b"firesteel.keeps_state"
 CHANGE_WHEN_USED = (Iterator, random.Random, np.random.Generator, np.random.RandomState)
-CONTAINERS = (list, dict, set, bytearray, collections.deque, np.ndarray)
+CONTAINERS = (list, dict, set, bytearray, collections.deque, array.array, np.ndarray)
+LIBRARIES = {"pyspark", "firesteel", "pandas", "numpy", "pyarrow", *sys.stdlib_module_names} - {"__main__"}
 CHANGING_METHODS = {
     *("add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popitem", "popleft", "remove"),
     *("reverse", "rotate", "setdefault", "shuffle", "sort", "update"),
+    *("heappop", "heappush", "heappushpop", "heapreplace", "insort", "insort_left", "insort_right", "setattr"),
+    *("move_to_end", "subtract"),
 }
 CHANGING_OPERATIONS = {"DELETE_SUBSCR", "STORE_ATTR", "STORE_SLICE", "STORE_SUBSCR"}
 # Of a container's elements, so many are looked at.
@@ -46,7 +51,8 @@ def install() -> None:
 
 
 def keeps_state(function: Any) -> bool:
-    """Whether it captures an iterator or a generator of random numbers, assigns to a captured name, or changes objects while it captures one."""
+    """Whether it captures an iterator or a generator of random numbers, assigns to a captured name, counts across its
+    batches, or changes objects while it captures one."""
     seen: dict[int, Any] = {}
     waiting = [function]
     captures_object = changes_objects = False
@@ -61,6 +67,8 @@ def keeps_state(function: Any) -> bool:
         if isinstance(value, FunctionType) and not _is_imported(value):
             codes = list(_nested(value.__code__))
             if any(_assigns_outside(code, value.__code__.co_freevars) for code in codes):
+                return True
+            if _counts_across_batches(value.__code__) and value is function:
                 return True
             changes_objects |= value.__name__ != "__init__" and any(map(_changes_objects, codes))
             waiting += _captured(value, codes)
@@ -77,13 +85,19 @@ def _is_imported(function: FunctionType) -> bool:
 
 
 def _is_own_object(value: Any) -> bool:
-    is_library = type(value).__module__.partition(".")[0] in (
-        "pyspark",
-        "firesteel",
-        "pandas",
-        *sys.stdlib_module_names,
-    )
-    return hasattr(value, "__dict__") and not is_library and not isinstance(value, (type, ModuleType))
+    """An object of the script's, or one of its classes, whose attributes can be set as well."""
+    kind = value if isinstance(value, type) else type(value)
+    return kind is SimpleNamespace or kind.__module__.partition(".")[0] not in LIBRARIES
+
+
+def _counts_across_batches(code: CodeType) -> bool:
+    """The local names of a function of an iterator live as long as its partition."""
+    is_generator = bool(code.co_flags & inspect.CO_GENERATOR)
+    return is_generator and (_changes_objects(code) or any(map(_is_in_place, dis.get_instructions(code))))
+
+
+def _is_in_place(step: dis.Instruction) -> bool:
+    return step.opname.startswith("INPLACE_") or (step.opname == "BINARY_OP" and step.argrepr.endswith("="))
 
 
 def _nested(code: CodeType) -> Iterator[CodeType]:
@@ -129,7 +143,10 @@ def _parts(value: Any) -> list[Any]:
         elements = value.values() if isinstance(value, dict) else value
         return [element for element, _ in zip(elements, range(ELEMENTS_MAX), strict=False)]
     if _is_own_object(value):
-        methods = [member for member in vars(type(value)).values() if isinstance(member, FunctionType)]
-        return [*vars(value).values(), *methods]
+        classes = filter(_is_own_object, (value if isinstance(value, type) else type(value)).__mro__)
+        members = [getattr(member, "__func__", member) for kind in classes for member in vars(kind).values()]
+        slots = [member.__name__ for member in members if isinstance(member, MemberDescriptorType)]
+        attributes = [] if isinstance(value, type) else getattr(value, "__dict__", {}).values()
+        return [*attributes, *(getattr(value, name, None) for name in slots), *members]
     # Such as `random.random`, a method of a hidden generator.
     return [value.__self__] if type(value).__name__ in ("builtin_function_or_method", "method-wrapper") else []

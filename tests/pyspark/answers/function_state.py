@@ -1,6 +1,9 @@
 """Each partition has its own copy of what a function has captured, and that copy sees all of its rows."""
 
+import heapq
 import random
+import types
+from collections.abc import Iterator
 
 import pandas as pd
 from pyspark.sql import SparkSession
@@ -47,11 +50,68 @@ def in_iterator():
 
 
 rows = spark.range(0, 6000, 1, 3)
+
+
+def in_namespace():
+    state = types.SimpleNamespace(n=0)
+
+    def count(_):
+        state.n += 1
+        return state.n
+
+    return count
+
+
+def in_class():
+    class Counter:
+        n = 0
+
+    def count(_):
+        Counter.n += 1
+        return Counter.n
+
+    return count
+
+
+def in_base_class():
+    class Base:
+        __slots__ = ("n",)
+
+        def step(self):
+            self.n = getattr(self, "n", 0) + 1
+            return self.n
+
+    counter = type("Counter", (Base,), {})()
+    return lambda _: counter.step()
+
+
+def in_heap():
+    heap = []
+    return lambda n: heapq.heappush(heap, n) or len(heap)
+
+
 layouts = {"one": rows.coalesce(1), "dealt": rows.repartition(5, F.expr("id % 5")), "scanned": rows}
 for layout, frame in layouts.items():
     for make in (in_list, in_closure, in_object, in_iterator):
         counted = frame.select(F.spark_partition_id().alias("p"), F.udf(make(), "long")("id").alias("n"))
         print(layout, make.__name__, tuple(counted.agg(F.count_distinct("p", "n"), F.max("n")).first()))
+
+for make in (in_namespace, in_class, in_base_class, in_heap):
+    print(
+        make.__name__,
+        rows.select(F.udf(make(), "long")("id").alias("n")).agg(F.max("n"), F.count_distinct("n")).first(),
+    )
+
+
+@F.pandas_udf("long")
+def numbered(batches: Iterator[pd.Series]) -> Iterator[pd.Series]:
+    seen = 0
+    for batch in batches:
+        yield pd.Series(range(seen + 1, seen + 1 + len(batch)))
+        seen += len(batch)
+
+
+print("batches", rows.select(numbered("id").alias("n")).agg(F.max("n")).first()[0])
 
 chance = random.Random(7)
 drawn = layouts["one"].select(F.udf(lambda _: chance.random(), "double")("id").alias("r"))
