@@ -149,6 +149,8 @@ def test_no_difference_is_missed_and_none_is_made_up(team):
         sql(f"SELECT 1 AS id, IF({n} = 1, '', NULL) AS text").write.csv("empty")
         sql(f"SELECT 1 AS id, IF({n} = 1, '1', '01') AS month").write.partitionBy("month").parquet("months")
         open("metrics.json", "w").write('{\\n  "n": %d\\n}' % n)
+        open("log_returns.bin", "w").write(str(n))
+        open("job.log", "w").write(str(n))
         os.mkdir("moved")
         for format, target in [("parquet", "moved"), ("json", "report.json")]:
             numbers(0, 2).withColumn("k", F.lit(n)).coalesce(1).write.save("staged", format)
@@ -164,7 +166,7 @@ numbers(0, 2).write.parquet("old")""")
 
     report = team.compare()
     undecided = [file["path"].rpartition("/")[2] for file in report["other_files"] if file["is_undecided"]]
-    assert undecided == ["model", "metrics.json"]
+    assert undecided == ["model", "log_returns.bin", "metrics.json"]
     assert verdicts_of(report) == {
         "linked": "same",
         # A MERGE mixes the clock with the times that the table had.

@@ -29,10 +29,10 @@ def is_data_file(path: str) -> bool:
 
 
 def _is_log(path: str) -> bool:
-    """A table may have that word in its name too, as `audit_log.csv` does."""
+    """`job.log`, `job.log.1`, or a text in `logs`. The word alone says nothing: `log_returns.npy` is a result."""
     directory, name = os.path.split(path.lower())
-    is_text = name.endswith(".txt") or not is_data_file(name)
-    return is_text and (os.path.basename(directory) == "logs" or bool(re.search(r"(?<![a-z])logs?(?![a-z])", name)))
+    is_in_logs = os.path.basename(directory) == "logs" and name.endswith((".txt", ".out", ".err"))
+    return is_in_logs or bool(re.search(r"\.log([._-][\d._-]+)?$", name))
 
 
 def model_directories(tables: Iterable[str]) -> set[str]:
