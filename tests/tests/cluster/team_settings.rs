@@ -62,6 +62,13 @@ fn a_setting_that_protects_is_followed_or_fails_the_job() {
         );
     }
 
+    let join =
+        |rest: &str| with("spark.sql.crossJoin.enabled=false", &format!("FROM range(1) a {rest}")).code;
+    assert_eq!(
+        ["JOIN range(1) b", "JOIN range(1) b USING (id)", "CROSS JOIN range(1) b"].map(join),
+        [1, 0, 0]
+    );
+
     let view = "CREATE TEMPORARY VIEW v AS SELECT 1; DROP TABLE v";
     assert!(with("spark.sql.dropTableOnView.enabled=false", view).stderr.contains("depend on it"));
     assert_eq!(with("spark.authenticate=true", "SELECT 1 AS n").stdout, "n\n1\n");

@@ -7,7 +7,8 @@ use firesteel_spark_files::format_name;
 use firesteel_spark_plans::Part;
 use firesteel_spark_settings::{Direction, Feature, check_options};
 use firesteel_spark_tree::{
-    CatalogCommand, Condition, DataType, Expression, Field, GroupKind, Node, Options, SetOperator, Statement,
+    CatalogCommand, Condition, DataType, Expression, Field, GroupKind, JoinCondition, JoinKind, Node,
+    Options, SetOperator, Statement,
 };
 
 /// Tells the user of settings that will not do what they do in Spark.
@@ -133,6 +134,9 @@ fn of_node(node: &Node) -> Vec<Feature> {
         Node::SetOperation { operator: SetOperator::Except, .. } => return operation("except"),
         Node::Catalog { .. } => return vec![("statement", "show".to_owned())],
         Node::Table { .. } => &["table"],
+        Node::Join { kind, condition: JoinCondition::None, .. } if *kind != JoinKind::Cross => {
+            return vec![("join", "unconditional".to_owned())];
+        }
         Node::Join { .. } => &["join"],
         Node::Aggregate { pivot: Some(_), .. } => &["group", "pivot"],
         Node::Aggregate { kind: GroupKind::GroupBy | GroupKind::All, .. } => &["group"],

@@ -22,7 +22,7 @@ const KINDS: [(&str, &str, &str); 22] = [
     ("python", "a Python UDF", ""),
     ("subquery", "a subquery", ""),
     ("subscript", "a subscript", ""),
-    ("join", "a join", ""),
+    ("join", "a join", "a join that is"),
     ("group", "an aggregation", ""),
     ("grouping-sets", "grouping sets", ""),
     ("having", "HAVING", ""),
