@@ -434,6 +434,7 @@ impl TableColumns {
             levels: self.sync.levels,
             columns: self.mapping.clone(),
             except: self.sync.except.clone(),
+            inferred: Vec::from_iter((0..self.mapping.len()).filter(|at| !self.is_declared(*at))),
             keys: self.keys(),
             encodings: self.encodings.clone(),
             has_plain_texts: self.is_of_database,

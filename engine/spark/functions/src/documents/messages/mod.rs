@@ -53,6 +53,8 @@ pub struct MessageLayout {
     pub levels: u8,
     pub columns: Vec<ColumnMapping>,
     pub except: Vec<JsonPath>,
+    /// The indexes of the columns that nobody has declared. `except` empties them, whatever the case of its letters.
+    pub inferred: Vec<usize>,
     /// The indexes of the columns that no change may lack.
     pub keys: Vec<usize>,
     /// By the columns' names.
@@ -128,7 +130,12 @@ impl Branch {
     fn of(layout: &MessageLayout) -> Self {
         let mut root = Self::default();
         for (at, column) in layout.columns.iter().enumerate() {
-            for path in column.paths() {
+            let is_left_out = |path: &JsonPath| {
+                let lower = |path: &JsonPath| Vec::from_iter(path.0.iter().map(|key| key.to_lowercase()));
+                layout.inferred.contains(&at)
+                    && layout.except.iter().any(|except| lower(path).starts_with(&lower(except)))
+            };
+            for path in column.paths().filter(|path| !is_left_out(path)) {
                 path.0.iter().fold(&mut root, |branch, key| branch.grown(key)).column = Some(at);
             }
         }
@@ -136,7 +143,7 @@ impl Branch {
         root
     }
 
-    /// In any spelling, unless a column has exactly that one.
+    /// In any spelling, unless a declared column has exactly that one.
     fn leave_out(&mut self, path: &[String]) {
         let Some((key, rest)) = path.split_first() else {
             self.is_left_out = true;
