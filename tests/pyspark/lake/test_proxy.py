@@ -59,6 +59,8 @@ def test_a_table_of_sparks_is_taken_over_but_not_shared(tmp_path):
         commit_as_spark(version)
         with pytest.raises(PySparkException, match=f"TWO_WRITERS.*UpTo' = '{version}'"):
             append()
+        with pytest.raises(PySparkException, match="TWO_WRITERS"):
+            spark.sql(f"ALTER TABLE delta.`{path}` SET TBLPROPERTIES (team = 'sales')")
         accept(version)
         append()
 

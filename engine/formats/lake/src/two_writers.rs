@@ -7,7 +7,7 @@ use crate::{LakeTable, Result, SnapshotInfo, now_ms};
 use firesteel_types::Condition;
 
 /// The last commit of Spark's that the table's owner has accepted, or `any`.
-const ACCEPTED: &str = "firesteel.sparkCommitsUpTo";
+pub const ACCEPTED: &str = "firesteel.sparkCommitsUpTo";
 const DAY_MS: i64 = 86_400_000;
 
 #[derive(Debug, PartialEq)]

@@ -78,6 +78,7 @@ pub fn alter_delta(cx: &StatementContext<'_>, stored: &Table, change: &TableChan
     }
 
     let mut lake = begin(cx, stored.location(), operation)?;
+    lake.check_writers_for(cx, change)?;
     lake.transaction.set_definition(metadata.definition()?)?;
     if let TableChange::ClusterBy(columns) = change {
         clustering::cluster_by(&mut lake.transaction, columns.clone())?;

@@ -16,6 +16,7 @@ use firesteel_spark_tree::{
 
 pub fn alter_lake(cx: &StatementContext<'_>, open: OpenTable, change: &TableChange) -> Result<(), Condition> {
     let mut lake = begin_lake(cx, open, "ALTER")?;
+    lake.check_writers_for(cx, change)?;
     let mut definition = Definition::clone(lake.transaction.definition());
     let mut columns = definition.columns.clone();
     match change {

@@ -18,7 +18,7 @@ use firesteel_common::warehouse::UNDROP_DAYS;
 use firesteel_lake::definition::index_of;
 use firesteel_lake::evolution::{OtherTypes, merged};
 use firesteel_lake::row_deletes::{DeleteEncoding, RowDeletes};
-use firesteel_lake::two_writers::check_one_writer;
+use firesteel_lake::two_writers::{ACCEPTED, check_one_writer};
 use firesteel_lake::{
     DataFile, Definition, FileEncoding, FileFormat, FileScanTask, LakeError, LakeTable, Location,
     Maintenance, Overwrite, Transaction, keys,
@@ -37,7 +37,7 @@ use firesteel_spark_session::errors::internal;
 use firesteel_spark_session::tables::no_collations;
 use firesteel_spark_session::{Output, Query, StatementContext};
 use firesteel_spark_settings::{Direction, check_overwrite_options};
-use firesteel_spark_tree::{Condition, Expression, Field, Options};
+use firesteel_spark_tree::{Condition, Expression, Field, MetadataChange, Options, TableChange};
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -112,6 +112,18 @@ impl TargetFiles for LakeFiles {
 }
 
 impl LakeWrite {
+    /// A commit of ours would hide Spark's from later checks, so only the change that accepts them goes unchecked.
+    pub fn check_writers_for(
+        &self,
+        cx: &StatementContext<'_>,
+        change: &TableChange,
+    ) -> Result<(), Condition> {
+        match change {
+            TableChange::Metadata(MetadataChange::SetProperties(new)) if new.contains_key(ACCEPTED) => Ok(()),
+            _ => cx.wait(check_one_writer(self.open.table.as_ref()))?,
+        }
+    }
+
     /// Takes `txnAppId` and `txnVersion` from the options. False if the table has that write already.
     pub fn claim_write_id(
         &mut self,
@@ -571,7 +583,7 @@ pub fn begin_lake(
         }
     })?;
     check_joinable(cx, open.table.as_ref())?;
-    // The way out of that refusal is a property.
+    // The way out of that refusal is a property: see `check_writers_for`.
     if !["ALTER", "SET TBLPROPERTIES"].contains(&operation) {
         cx.wait(check_one_writer(open.table.as_ref()))??;
     }
