@@ -28,6 +28,8 @@ from firesteel.compare.results import Tolerance
 FLOAT_RTOL = 1e-6
 # A rounding error reaches the last of a double's 16 digits. A value with no more than these has none.
 EXACT_DIGITS = 12
+# One with up to these has one only by chance, and then a small one.
+SHORT_DIGITS, SHORT_RTOL = 14, 1e-12
 # Of an example. The report shows less, around the first difference.
 MAX_TEXT_CHARACTERS = 10_000
 
@@ -92,8 +94,12 @@ def is_exact(value: Column, data_type: DataType) -> Column:
     if isinstance(data_type, FloatType):
         return is_whole
 
-    scale = F.pow(10.0, EXACT_DIGITS - F.rint(F.log10(x) + 0.5))
-    return is_whole | F.when((x > 1e-9) & (x < 10.0**EXACT_DIGITS), F.rint(x * scale) / scale == x).otherwise(False)
+    return is_whole | _has_few_digits(x, EXACT_DIGITS)
+
+
+def _has_few_digits(x: Column, digits: int) -> Column:
+    scale = F.pow(10.0, digits - F.rint(F.log10(x) + 0.5))
+    return F.when((x > 1e-9) & (x < 10.0**digits), F.rint(x * scale) / scale == x).otherwise(False)
 
 
 def is_close(a: Column, b: Column, data_type: DataType, tolerance: Tolerance) -> Column:
@@ -112,6 +118,9 @@ def is_close(a: Column, b: Column, data_type: DataType, tolerance: Tolerance) ->
         largest = F.greatest(F.abs(x), F.abs(y))
         rtol = F.lit(_rtol(data_type, tolerance))
         if tolerance.rtol == Tolerance().rtol:
+            if not isinstance(data_type, FloatType):
+                are_short = all_of(_has_few_digits(F.abs(value), SHORT_DIGITS) for value in (x, y))
+                rtol = F.when(are_short, SHORT_RTOL).otherwise(rtol)
             rtol = F.when(is_exact(a, data_type) & is_exact(b, data_type), 0.0).otherwise(rtol)
         allowed = tolerance.atol + rtol * largest
         near = (x == y) | ((largest < math.inf) & (F.abs(x - y) <= allowed))
