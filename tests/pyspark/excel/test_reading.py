@@ -128,6 +128,20 @@ def test_a_row_of_totals_is_refused_until_a_range_decides(home):
         has(typed(path, range="A1:B3"), "shop string, n int", ("a", 1), ("b", 2))
 
 
+def test_totals_are_found_in_any_row_and_by_whole_words(home):
+    header, rows = ["shop", "n"], [["a", 10], ["b", 25], ["c", 40]]
+    for sheet in [
+        [header, *rows, ["Total", 75], ["Average", 25]],
+        [header, *rows, ["Subtotal", 75], ["VAT", 15], ["Total", 90]],
+        [header, ["Total", 75], *rows],
+    ]:
+        path = xlsx(home / "anywhere.xlsx", S=sheet)
+        fails(lambda path=path: typed(path), "looks like totals")
+
+    plain = [["kind", "year", "n"], ["Office", 2026, 3], ["Total Care", 2026, 8], ["Consumer", 2026, 11]]
+    assert typed(xlsx(home / "plain.xlsx", S=plain)).count() == 3
+
+
 def test_a_cover_sheet_is_refused_until_a_sheet_is_chosen(home):
     table, cover = [["shop", "n", "m"], ["a", 1, 2]], [["Sales report"], ["Made by Ana"], ["Confidential"]]
     has(typed(xlsx(home / "notes.xlsx", Data=table, Notes=cover, Empty=[])), "shop string, n int, m int", ("a", 1, 2))

@@ -4,59 +4,91 @@ use super::address::cell_name;
 use super::sheet::{Cell, Sheet};
 use super::value::Value;
 use datafusion::error::Result;
+use std::collections::BTreeMap;
 
-/// Parts of what a row of totals is called.
-const TOTAL_WORDS: [&str; 9] = ["total", "sum", "gesamt", "somm", "razem", "итог", "合计", "合計", "합계"];
+/// What a row of totals is called: whole words, and parts of words.
+const TOTAL_WORDS: [&str; 5] = ["sum", "suma", "somme", "somma", "razem"];
+const TOTAL_PARTS: [&str; 7] = ["total", "gesamt", "summe", "итог", "合计", "合計", "합계"];
 
-/// Fails if the last row with numbers has the sum of a column. Only notes can follow it.
+/// Fails if a row has the sum of other cells of a column.
 pub fn refuse_totals(sheet: &Sheet, first_cell: usize) -> Result<()> {
     let data = sheet.cells.get(first_cell..).unwrap_or_default();
     let Some(total) = total(sheet, data) else { return Ok(()) };
-    let (Some(first), Some(right)) = (sheet.cells.first(), sheet.cells.iter().map(|cell| cell.column).max())
-    else {
-        return Ok(());
-    };
+    let (Some(first), Some(last)) = (sheet.cells.first(), sheet.cells.last()) else { return Ok(()) };
 
-    let left = sheet.cells.iter().map(|cell| cell.column).min().unwrap_or(0);
+    let columns = || sheet.cells.iter().map(|cell| cell.column);
+    let (left, right) = (columns().min().unwrap_or(0), columns().max().unwrap_or(0));
     let range = |last_row| format!("{}:{}", cell_name(first.row, left), cell_name(last_row, right));
     Err(sheet.refusal(&format!(
-        "{} is the sum of the cells above it, so its row looks like totals. Say where the data ends with the option \
-         range: {}, or {} if this row is data",
+        "{} is the sum of other cells of its column, so its row looks like totals. Say where the data is with the \
+         option range: {} ends above that row, and {} has all rows",
         cell_name(total.row, total.column),
-        range(total.row - 1),
-        range(total.row),
+        range(total.row.saturating_sub(1)),
+        range(last.row),
     )))
 }
 
-/// In 1, 2, 3 a sum is chance, so it takes three summands, or a word for it.
-fn total<'a>(sheet: &Sheet, data: &'a [Cell]) -> Option<&'a Cell> {
-    let last_row = data.iter().rfind(|cell| matches!(sheet.value(cell), Value::Number(_)))?.row;
-    let (above, rest) = data.split_at(data.partition_point(|cell| cell.row < last_row));
-    let last = &rest[..rest.partition_point(|cell| cell.row == last_row)];
+/// The numbers of a column.
+#[derive(Debug, Clone, Copy, Default)]
+struct Numbers {
+    sum: f64,
+    /// Those that are not 0.
+    count: usize,
+    last: Option<f64>,
+    varies: bool,
+}
 
-    let mut sums = vec![(0.0, 0); last.len()];
-    for cell in above {
-        if let (Value::Number(number), Ok(at)) =
-            (sheet.value(cell), last.binary_search_by_key(&cell.column, |cell| cell.column))
-        {
-            sums[at].0 += number;
-            sums[at].1 += usize::from(number != 0.0);
-        }
+impl Numbers {
+    fn add(&mut self, number: f64) {
+        self.sum += number;
+        self.count += usize::from(number != 0.0);
+        self.varies |= self.last.replace(number).is_some_and(|last| last != number);
+    }
+}
+
+/// In 1, 2, 3 a sum is chance. So a row without a word for it has to be the last, and needs three summands.
+fn total<'a>(sheet: &Sheet, data: &'a [Cell]) -> Option<&'a Cell> {
+    let number = |cell: &'a Cell| match sheet.value(cell) {
+        Value::Number(number) => Some((cell, number)),
+        _ => None,
+    };
+    let last_row = data.iter().rev().find_map(number)?.0.row;
+    let mut whole = BTreeMap::<_, Numbers>::new();
+    for (cell, value) in data.iter().filter_map(number) {
+        whole.entry(cell.column).or_default().add(value);
     }
 
-    let is_called_total = last.iter().any(|cell| {
-        let Value::Text(text) = sheet.value(cell) else { return false };
-        let text = text.to_lowercase();
-        TOTAL_WORDS.iter().any(|word| text.contains(word))
-    });
-    // Below subtotals, a total is half of the sum. Displayed values may have been rounded.
-    let (least, tolerance, shares): (_, _, &[f64]) =
-        if is_called_total { (1, 1e-3, &[1.0, 0.5]) } else { (3, 1e-9, &[1.0]) };
-    last.iter().zip(sums).find_map(|(cell, (sum, summands))| {
-        let Value::Number(number) = sheet.value(cell) else { return None };
-        let is_sum = shares.iter().any(|share| (number - sum * share).abs() < tolerance * number.abs());
-        (is_sum && summands >= least).then_some(cell)
-    })
+    let mut above = BTreeMap::<_, Numbers>::new();
+    for row in data.chunk_by(|one, other| one.row == other.row) {
+        let is_named =
+            row.iter().any(|cell| matches!(sheet.value(cell), Value::Text(text) if names_a_total(text)));
+        for (cell, value) in row.iter().filter_map(number) {
+            let (all, before) = (whole[&cell.column], above.entry(cell.column).or_default());
+            let is_last = cell.row == last_row;
+            // Displayed values may have been rounded.
+            let is = |sum: f64| (value - sum).abs() < if is_named { 1e-3 } else { 1e-9 } * value.abs();
+            let is_sum = match (is_named, before.count) {
+                // Such as a year in each row.
+                _ if !all.varies && all.count > 2 => false,
+                (false, summands) => is_last && summands >= 3 && is(before.sum),
+                (true, 0) => all.count > 2 && is(all.sum - value),
+                // Below subtotals, a total is half of the sum.
+                (true, _) if is_last => is(before.sum) || is(before.sum / 2.0),
+                (true, summands) => summands >= 2 && is(before.sum),
+            };
+            if is_sum {
+                return Some(cell);
+            }
+            before.add(value);
+        }
+    }
+    None
+}
+
+fn names_a_total(text: &str) -> bool {
+    let text = text.to_lowercase();
+    TOTAL_PARTS.iter().any(|part| text.contains(part))
+        || text.split(|letter: char| !letter.is_alphabetic()).any(|word| TOTAL_WORDS.contains(&word))
 }
 
 /// How much a sheet holds.
