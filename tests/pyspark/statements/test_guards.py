@@ -191,3 +191,12 @@ def test_keys_that_would_protect_rows_of_a_database_are_not_ignored(tmp_path):
 def test_the_schema_of_a_dataframe_promises_nothing():
     first_session.catalog.createTable("of_a_frame", schema=first_session.range(1).schema)
     first_session.sql("INSERT INTO of_a_frame VALUES (NULL)")
+
+
+def test_a_directory_inside_a_listed_partition_is_not_read(tmp_path):
+    (tmp_path / "day=1/backup").mkdir(parents=True)
+    for name in ("day=1/f.json", "day=1/backup/f.json"):
+        (tmp_path / name).write_text('{"id": 1}')
+    first_session.sql(f"CREATE TABLE backed (id INT, day INT) USING json PARTITIONED BY (day) LOCATION '{tmp_path}'")
+    first_session.sql("ALTER TABLE backed ADD PARTITION (day = 1)")
+    assert first_session.table("backed").count() == 1

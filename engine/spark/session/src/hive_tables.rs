@@ -6,6 +6,7 @@ use crate::connector::OVERWRITE_MODE;
 use firesteel_common::hadoop::bare_name;
 use firesteel_sources::catalog::{TableKind, TableMetadata};
 use firesteel_sources::warehouse::says_external;
+use firesteel_spark_files::scan::WITH_SUBDIRECTORIES;
 use firesteel_spark_sql::set_hive_format;
 use firesteel_spark_tree::hive_text::{TextSerDe, is_property};
 use firesteel_spark_tree::{Condition, MetadataChange, Options, TableDefinition};
@@ -152,11 +153,13 @@ impl StatementContext<'_> {
     pub fn hive_read_options(&self, table: &Table) -> Options {
         let names = ["mapreduce.input.fileinputformat.input.dir.recursive", "mapred.input.dir.recursive"];
 
-        // Partition discovery descends by itself.
-        let is_recursive = self.is_left_to_hive(table)
-            && (table.partition_by().is_empty() || table.is_in_metastore())
-            && self.hadoop_setting(&names).as_deref() == Some("true");
-        Options::from_iter(is_recursive.then(|| ("recursivefilelookup".to_owned(), "true".to_owned())))
+        let (name, value) = match self.is_left_to_hive(table) {
+            // `recursiveFileLookup` would turn partition discovery off.
+            true if !table.partition_by().is_empty() && !table.is_in_metastore() => (WITH_SUBDIRECTORIES, ""),
+            true if self.hadoop_setting(&names).as_deref() == Some("true") => ("recursivefilelookup", "true"),
+            _ => return Options::new(),
+        };
+        Options::from([(name.to_owned(), value.to_owned())])
     }
 
     pub fn hive_write_options(&self, format: &str) -> Options {

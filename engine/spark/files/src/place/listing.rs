@@ -117,6 +117,8 @@ pub async fn find(
     let has_lake_tables =
         |root: &&Root| !root.is_file && !LakeTable::find(&root.root, &root.files).is_empty();
     let listed = Vec::from_iter(roots.iter().filter(has_lake_tables).cloned());
+    let is_recursive = flag(listing.options, "recursivefilelookup", false)?;
+    let descends = is_recursive || listing.options.contains_key(crate::scan::WITH_SUBDIRECTORIES);
     for root in &mut roots {
         let Root { root: path, files, is_file, .. } = root;
         files.retain(|file| {
@@ -134,7 +136,9 @@ pub async fn find(
             let modified = file.last_modified.timestamp_millis() * 1000;
             !below.iter().any(|name| is_hidden(name))
                 && listing.only_partitions.as_ref().is_none_or(|only| {
-                    (1..below.len()).any(|depth| only.contains(below[..depth].join("/").as_str()))
+                    // A directory such as `backup` inside a partition is no part of it.
+                    let mut depths = (1..below.len()).rev().take(if descends { usize::MAX } else { 1 });
+                    depths.any(|depth| only.contains(below[..depth].join("/").as_str()))
                 })
                 && before.is_none_or(|before| modified < before)
                 && after.is_none_or(|after| modified > after)
@@ -142,7 +146,6 @@ pub async fn find(
         });
     }
     let mut found = Found { store: first.store.clone(), files: Vec::new(), partition_columns: Vec::new() };
-    let is_recursive = flag(listing.options, "recursivefilelookup", false)?;
     if is_recursive || !divide(listing, &roots, &mut found)? {
         take_undivided(roots, is_recursive, &mut found);
     }

@@ -166,6 +166,9 @@ pub async fn read(
 /// An option with the only directories below a table's that are read, one a line.
 pub const ONLY_PARTITIONS: &str = "only partitions";
 
+/// An option that says that directories inside those partitions are read, too.
+pub const WITH_SUBDIRECTORIES: &str = "with subdirectories";
+
 /// An option with a JSON object. Its members stand in for those that a record of another program lacks.
 pub const JSON_DEFAULTS: &str = "json defaults";
 
