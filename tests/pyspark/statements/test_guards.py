@@ -1,6 +1,7 @@
 """Statements that Spark lets go wrong or answers otherwise, so that it cannot be their judge."""
 
 import re
+import sqlite3
 from pathlib import Path
 
 import pytest
@@ -200,3 +201,14 @@ def test_a_directory_inside_a_listed_partition_is_not_read(tmp_path):
     first_session.sql(f"CREATE TABLE backed (id INT, day INT) USING json PARTITIONED BY (day) LOCATION '{tmp_path}'")
     first_session.sql("ALTER TABLE backed ADD PARTITION (day = 1)")
     assert first_session.table("backed").count() == 1
+
+
+def test_a_subquery_deletes_no_row_that_the_collation_would_keep(tmp_path):
+    with sqlite3.connect(tmp_path / "db") as database:
+        database.executescript("CREATE TABLE o (id INTEGER PRIMARY KEY, s TEXT COLLATE NOCASE)")
+        database.execute("INSERT INTO o VALUES (1, 'paid'), (2, 'PAID'), (3, 'open')")
+    first_session.sql(f"CREATE TABLE cased USING jdbc OPTIONS (url 'jdbc:sqlite:{tmp_path}/db', dbtable 'o')")
+
+    with refused("collation"):
+        first_session.sql("DELETE FROM cased WHERE s <> (SELECT max(x) FROM VALUES ('paid') v(x))")
+    assert first_session.table("cased").count() == 3

@@ -1,4 +1,4 @@
-//! Filters that compare a string of MySQL with a scalar subquery.
+//! Filters that compare a string of a database with a scalar subquery.
 //!
 //! A constant goes to the server, whose collation finds `PAID` for `paid`. A subquery's value is known only
 //! to the engine, which compares bytes. So such a comparison fails for a row on which the two disagree.

@@ -46,7 +46,7 @@ pub struct JdbcTable {
     pub(super) bytes: Option<u64>,
     pub(super) is_grouped: bool,
     follows_collation: bool,
-    /// The columns in which MySQL finds `PAID` for `paid`.
+    /// The columns in which MySQL or SQLite finds `PAID` for `paid`.
     loose_columns: Vec<String>,
     /// About options that are ignored.
     pub notices: Vec<String>,
@@ -98,8 +98,24 @@ impl JdbcTable {
             }
             columns => columns?,
         };
+        if dialect == Dialect::Sqlite && opened.table.is_some() {
+            opened.loose_columns = opened.loose_columns_of_sqlite(&mut client).await?;
+        }
         opened.requested_splits()?;
         Ok(opened)
+    }
+
+    /// No pragma tells a column's collation, but a `UNION` compares by that of its first operand.
+    async fn loose_columns_of_sqlite(&self, client: &mut Connection) -> Result<Vec<String>> {
+        let mut loose = Vec::new();
+        for column in self.columns.iter().filter(|column| column::is_text(&column.data_type)) {
+            let (name, from) = (Dialect::Sqlite.quote(&column.name), &self.from);
+            let texts = format!("SELECT {name} FROM {from} WHERE 0 UNION VALUES ('a'), ('A'), ('a ')");
+            if client.number(&format!("SELECT count(*) FROM ({texts})")).await? < 3 {
+                loose.push(column.name.clone());
+            }
+        }
+        Ok(loose)
     }
 
     async fn describe(&mut self, client: &mut Connection, declared: Option<&[Field]>) -> Result<Vec<Column>> {
@@ -172,9 +188,9 @@ impl JdbcTable {
     /// Whether a filter of Spark's on this column may find other rows than a comparison of its bytes.
     pub fn filters_by_collation(&self, name: &str) -> bool {
         let is_collated = |column: &Column| match self.options.endpoint.dialect {
-            Dialect::MySql => self.loose_columns.contains(&column.name),
+            Dialect::MySql | Dialect::Sqlite => self.loose_columns.contains(&column.name),
             // A `char(n)` only ignores its padding, as the engine does.
-            Dialect::Postgres | Dialect::Sqlite => {
+            Dialect::Postgres => {
                 column.comparison == Comparison::Collated && !matches!(column.data_type, DataType::Char(_))
             }
         };
@@ -182,15 +198,15 @@ impl JdbcTable {
         self.options.read.pushes_filters && at.is_some_and(|at| is_collated(&self.columns[at]))
     }
 
-    /// Whether MySQL finds `PAID` for the constant `paid` in this column. A query does not tell its
-    /// collations, so its strings count as such.
+    /// Whether the server finds `PAID` for the constant `paid` in this column. A query of MySQL does not tell
+    /// its collations, so its strings count as such.
     pub(super) fn ignores_case_in(&self, name: &str) -> bool {
         let is_text = |column: &Column| column.name == name && column::is_text(&column.data_type);
-        let is_loose = match self.table {
-            Some(_) => self.loose_columns.iter().any(|loose| loose == name),
-            None => self.options.endpoint.dialect == Dialect::MySql && self.columns.iter().any(is_text),
-        };
-        is_loose && self.follows_collation && self.options.read.pushes_filters
+        let is_untold = self.table.is_none()
+            && self.options.endpoint.dialect == Dialect::MySql
+            && self.options.read.pushes_filters
+            && self.columns.iter().any(is_text);
+        self.follows_collation && (is_untold || self.filters_by_collation(name))
     }
 
     /// With the lengths of `CHAR` and `VARCHAR`.
