@@ -38,7 +38,7 @@ impl PlansItself for StateOutputMarker {
 
 /// Stands for the columns that an operator computes from all others. It is never run.
 #[derive(Debug)]
-struct ComputedColumns {
+pub(super) struct ComputedColumns {
     reads: Vec<String>,
     makes: Vec<FieldRef>,
 }
@@ -54,6 +54,10 @@ impl PlansItself for ComputedColumns {
 
     fn makes(&self) -> Vec<FieldRef> {
         self.makes.clone()
+    }
+
+    fn is_needless_unread(&self) -> bool {
+        true
     }
 
     fn lets_filter_pass(&self, _column: &str) -> bool {

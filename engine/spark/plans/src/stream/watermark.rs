@@ -5,14 +5,17 @@
 
 use super::MetricsId;
 use super::constraints::constraints;
-use super::state_output::{across_operators, has_filtered_output};
+use super::state_output::{ComputedColumns, across_operators, has_filtered_output};
+use crate::lower::has_subquery;
 use crate::markers::without_marker;
 use datafusion::common::NullHandling;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::functions_nested::expr_fn::array_length;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
-use datafusion::logical_expr::{EmptyRelation, Expr, Filter, LogicalPlan, LogicalPlanBuilder, Unnest, lit};
+use datafusion::logical_expr::{
+    EmptyRelation, Expr, Filter, Join, JoinType, LogicalPlan, LogicalPlanBuilder, Unnest, lit,
+};
 use datafusion::optimizer::eliminate_outer_join::EliminateOuterJoin;
 use datafusion::optimizer::extract_equijoin_predicate::ExtractEquijoinPredicate;
 use datafusion::optimizer::filter_null_join_keys::FilterNullJoinKeys;
@@ -91,11 +94,10 @@ pub fn indirectly_filtered_event_times(plan: &LogicalPlan) -> Result<Vec<(usize,
     }
 
     let pruning = Optimizer::with_rules(vec![Arc::new(OptimizeProjections::new()), Arc::new(UnreadSteps)]);
-    filtered_event_times(&pruning.optimize(
-        across_operators(plan.clone())?,
-        &OptimizerContext::new(),
-        |_, _| {},
-    )?)
+    let pruned = |plan| pruning.optimize(plan, &OptimizerContext::new(), |_, _| {});
+    let found = filtered_event_times(&pruned(across_operators(plan.clone())?)?)?;
+    // A watermark may have been raised above an operator's stand-in, which cannot run.
+    found.into_iter().map(|(number, times)| Ok((number, pruned(times)?))).collect()
 }
 
 /// Whether two plans of the same event times drop the same rows.
@@ -163,7 +165,8 @@ fn raised_watermark(filter: &Filter) -> Result<Option<LogicalPlan>> {
     let mut watermark = loop {
         let is_row_by_row =
             matches!(marker, LogicalPlan::Projection(_) | LogicalPlan::Filter(_) | LogicalPlan::Unnest(_))
-                || step_as::<Work>(marker).is_some_and(|work| work.is_pure);
+                || step_as::<Work>(marker).is_some_and(|work| work.is_pure)
+                || step_as::<ComputedColumns>(marker).is_some();
         match step_as::<EventTimeWatermark>(marker) {
             Some(watermark) => break watermark.clone(),
             None if is_row_by_row => chain.push(marker),
@@ -182,7 +185,9 @@ fn raised_watermark(filter: &Filter) -> Result<Option<LogicalPlan>> {
         let made = step_as::<Work>(node).into_iter().flat_map(PlansItself::makes);
         from_python.extend(made.map(|field| field.name().clone()));
 
-        // No filter on what a generator gives can move below it.
+        // No filter on what an operator or a generator gives can move below it.
+        let computed = step_as::<ComputedColumns>(node).into_iter().flat_map(PlansItself::makes);
+        watermark.columns.extend(computed.map(|field| field.name().clone()));
         if let LogicalPlan::Unnest(unnest) = node {
             watermark.columns.extend(unnest.exec_columns.iter().map(|column| column.name.clone()));
         }
@@ -254,8 +259,37 @@ fn implied_by(unnest: &Unnest) -> Option<Expr> {
     (is_of_a_column && unnest.options.null_handling == NullHandling::Drop).then(|| length.gt(lit(0_u64)))
 }
 
+/// The conditions of the filters that rows have passed, as far as only projections have come since.
+fn passed_conditions(plan: &LogicalPlan) -> Vec<Expr> {
+    let mut conditions = match plan {
+        LogicalPlan::Filter(filter) => {
+            let own = split_conjunction(&filter.predicate).into_iter().cloned();
+            own.chain(passed_conditions(&filter.input)).collect()
+        }
+        LogicalPlan::Projection(projection) => passed_conditions(&projection.input),
+        _ => Vec::new(),
+    };
+    let is_visible = |term: &Expr| term.column_refs().into_iter().all(|own| plan.schema().has_column(own));
+    conditions.retain(|term| !term.is_volatile() && !has_subquery(term) && is_visible(term));
+    conditions
+}
+
+/// Spark takes a filter on one side's key for a filter on the other's. Above the join, it is pushed to both.
+fn with_conditions_above_joins(plan: LogicalPlan) -> Result<LogicalPlan> {
+    let plan = plan.transform_up(|node| {
+        let LogicalPlan::Join(Join { join_type: JoinType::Inner, left, right, .. }) = &node else {
+            return Ok(Transformed::no(node));
+        };
+        Ok(match conjunction([passed_conditions(left), passed_conditions(right)].concat()) {
+            Some(all) => Transformed::yes(LogicalPlan::Filter(Filter::try_new(all, Arc::new(node))?)),
+            None => Transformed::no(node),
+        })
+    })?;
+    Ok(plan.data)
+}
+
 fn push_down_filters(plan: LogicalPlan) -> Result<LogicalPlan> {
-    let plan = plan.transform(|mut node| {
+    let plan = with_conditions_above_joins(plan)?.transform(|mut node| {
         if let LogicalPlan::Filter(filter) = &mut node
             && let Some(all) = conjunction(constraints(&filter.predicate))
         {
