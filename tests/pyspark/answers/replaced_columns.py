@@ -47,6 +47,7 @@ steps = {
     "sort and limit": lambda: df.orderBy("k").limit(2).repartition(2),
     "unpivot": lambda: df.unpivot("a", "k", "name", "value"),
     "cache": lambda: df.select("a").cache(),
+    "to": lambda: df.to(df.schema),
 }
 uses = {
     "agg": lambda frame: frame.agg(F.sum(df.a)).first()[0],

@@ -107,7 +107,14 @@ impl Resolver<'_> {
     fn fit_fields(&self, given: &[Value], fields: &[Field]) -> Result<Vec<Value>> {
         let item = |field: &Field| {
             let found = given.iter().find(|value| same_name(value.name(), &field.name, self.session));
+            let is_unchanged = |value: &Value| {
+                value.name() == field.name
+                    && value.typed.data_type == field.data_type
+                    && (field.metadata.is_none() || field.metadata == value.metadata)
+            };
             let value = match found {
+                // It stays the same column, so `df.a` still finds it.
+                Some(value) if is_unchanged(value) => return Ok(value.clone()),
                 Some(value) => self.by_field_names(value.typed.clone(), &field.data_type)?,
                 None => null(&field.data_type)?,
             };
