@@ -1,11 +1,13 @@
 """Two engines take turns on one metastore. On Glue, which moto plays, both are Firesteel."""
 
+import json
 import os
 import re
 import select
 import socket
 import socketserver
 import threading
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
@@ -295,9 +297,27 @@ def test_a_table_that_a_stream_fills(spark, ours, theirs, t, path):
     assert ours(f"SELECT * FROM {t}") == theirs(f"SELECT * FROM {t}") == [[1, 2]]
 
 
+def ask_glue(action, **request):
+    headers = {
+        "X-Amz-Target": f"AWSGlue.{action}",
+        "Content-Type": "application/x-amz-json-1.1",
+        # moto takes the service and the region from it.
+        "Authorization": "AWS4-HMAC-SHA256 Credential=test/20270101/us-east-1/glue/aws4_request",
+    }
+    call = urllib.request.Request(os.environ["GLUE_ENDPOINT"], json.dumps(request).encode(), headers)
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(call) as answer:
+        return json.loads(answer.read() or "{}")
+
+
 def test_other_partitions_are_not_listed(glue, t):
     glue(f"CREATE TABLE {t} USING parquet PARTITIONED BY (p) AS SELECT 7 AS n, 1 AS p")
-    glue(f"ALTER TABLE {t} ADD PARTITION (p = 2) LOCATION 'nostore://bucket/p'")
+    with refused("nostore"):
+        glue(f"ALTER TABLE {t} ADD PARTITION (p = 2) LOCATION 'nostore://bucket/p'")
+
+    table = {"DatabaseName": "default", "TableName": t}
+    storage = ask_glue("GetPartition", **table, PartitionValues=["1"])["Partition"]["StorageDescriptor"]
+    elsewhere = {"Values": ["2"], "StorageDescriptor": {**storage, "Location": "nostore://bucket/p"}}
+    ask_glue("CreatePartition", **table, PartitionInput=elsewhere)
     assert glue(f"SELECT n FROM {t} WHERE p % 2 = 1") == [[7]]
     with refused("nostore"):
         glue(f"SELECT n FROM {t}")
