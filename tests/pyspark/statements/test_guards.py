@@ -4,6 +4,7 @@ import re
 import sqlite3
 from pathlib import Path
 
+import pandas as pd
 import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
@@ -212,3 +213,9 @@ def test_a_subquery_deletes_no_row_that_the_collation_would_keep(tmp_path):
     with refused("collation"):
         first_session.sql("DELETE FROM cased WHERE s <> (SELECT max(x) FROM VALUES ('paid') v(x))")
     assert first_session.table("cased").count() == 3
+
+
+def test_a_pandas_function_may_concatenate_texts():
+    frame = first_session.createDataFrame([(1, "a"), (1, "b")], "k int, s string")
+    twice = frame.groupBy("k").applyInPandas(lambda rows: pd.concat([rows, rows]), frame.schema)
+    assert sorted(row.s for row in twice.collect()) == ["a", "a", "b", "b"]

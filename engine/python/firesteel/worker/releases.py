@@ -15,6 +15,7 @@ from typing import Any
 import pyarrow as pa
 from pyspark.sql.pandas.serializers import ArrowStreamSerializer
 
+from firesteel.patching import wrap
 from firesteel.release import IS_SPARK_3, RELEASE
 from firesteel.worker.call import Call
 
@@ -57,6 +58,33 @@ def _unless_a_users(ours: Callable[..., Any], theirs: Callable[..., Any]) -> Cal
 
 ArrowStreamSerializer.load_stream = _unless_a_users(_load_stream, ArrowStreamSerializer.load_stream)
 ArrowStreamSerializer.dump_stream = _unless_a_users(_dump_stream, ArrowStreamSerializer.dump_stream)
+
+
+def _as_objects(values: Any) -> Any:
+    """The Series, or each of a DataFrame or a list, as pandas 2 holds texts."""
+    if isinstance(values, (list, tuple)):
+        return [_as_objects(part) for part in values]
+    if values.ndim == 1:
+        return values.astype(object) if hasattr(values.array, "__arrow_array__") or values.isna().all() else values
+
+    frame = values.copy(deep=False)
+    for at in range(frame.shape[1]):
+        frame.isetitem(at, _as_objects(frame.iloc[:, at]))
+    return frame
+
+
+def _convert_pandas(plain: Any, values: Any, *args: Any, **kwargs: Any) -> Any:
+    """With pandas 3, Arrow gives texts in chunks after a `concat`, or if all are missing. PySpark then fails."""
+    try:
+        return plain(values, *args, **kwargs)
+    except TypeError as error:
+        if "ChunkedArray" not in str(error):
+            raise
+    return plain(_as_objects(values), *args, **kwargs)
+
+
+if RELEASE >= (4, 2):
+    wrap(importlib.import_module("pyspark.sql.conversion").PandasToArrowConversion, "convert", _convert_pandas)
 
 
 def pipeline(
