@@ -219,3 +219,11 @@ def test_a_pandas_function_may_concatenate_texts():
     frame = first_session.createDataFrame([(1, "a"), (1, "b")], "k int, s string")
     twice = frame.groupBy("k").applyInPandas(lambda rows: pd.concat([rows, rows]), frame.schema)
     assert sorted(row.s for row in twice.collect()) == ["a", "a", "b", "b"]
+
+
+def test_a_default_in_another_programs_json_keeps_its_microseconds(tmp_path):
+    (tmp_path / "other.json").write_text('{"id": 1}')
+    time = "2024-01-01 10:00:00.123456"
+    columns = f"id INT, a TIMESTAMP DEFAULT TIMESTAMP '{time}', b TIMESTAMP_NTZ DEFAULT TIMESTAMP_NTZ '{time}'"
+    first_session.sql(f"CREATE TABLE timed ({columns}) USING json LOCATION '{tmp_path}'")
+    assert tuple(first_session.sql("SELECT string(a), string(b) FROM timed").first()) == (time, time)

@@ -16,7 +16,13 @@ use std::collections::BTreeSet;
 
 /// Before a column's name, a hidden property: the value as SQL and the writes, in a JSON array.
 const ADDED: &str = "firesteel.table.addedColumn.";
-const TIME_OPTIONS: [&str; 4] = ["dateformat", "timestampformat", "timestampntzformat", "timezone"];
+/// Each with what stands in for it: the usual patterns would cut a default to milliseconds.
+const TIME_OPTIONS: [(&str, Option<&str>); 4] = [
+    ("dateformat", None),
+    ("timestampformat", Some("yyyy-MM-dd'T'HH:mm:ss.SSSSSSXXX")),
+    ("timestampntzformat", Some("yyyy-MM-dd'T'HH:mm:ss.SSSSSS")),
+    ("timezone", None),
+];
 
 impl StatementContext<'_> {
     /// The properties that record the defaults of `added` for the files that the table has now.
@@ -79,10 +85,11 @@ impl StatementContext<'_> {
             return Ok(None);
         }
 
-        let patterns = options.iter().filter(|(name, _)| TIME_OPTIONS.contains(&name.as_str()));
-        let patterns = Vec::from_iter(patterns.flat_map(|(name, value)| [text(name), text(value)]));
-        let mut arguments = vec![Expression::call("named_struct", members)];
-        arguments.extend((!patterns.is_empty()).then(|| Expression::call("map", patterns)));
+        let patterns = TIME_OPTIONS.into_iter().filter_map(|(name, default)| {
+            Some([text(name), text(options.get(name).map(String::as_str).or(default)?)])
+        });
+        let patterns = Expression::call("map", patterns.flatten().collect());
+        let arguments = vec![Expression::call("named_struct", members), patterns];
         Ok(match literal_of(&self.value_of(&Expression::call("to_json", arguments))?) {
             Ok(Literal::String(record)) => Some(record),
             _ => None,
