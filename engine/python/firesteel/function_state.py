@@ -9,6 +9,7 @@ from __future__ import annotations
 import array
 import collections
 import dis
+import enum
 import functools
 import inspect
 import random
@@ -62,7 +63,7 @@ def keeps_state(function: Any) -> bool:
             continue
         seen[id(value)] = value
 
-        if isinstance(value, CHANGE_WHEN_USED) or type(value).__module__.startswith("faker."):
+        if isinstance(value, CHANGE_WHEN_USED) or str(type(value).__module__).startswith("faker."):
             return True
         if isinstance(value, FunctionType) and not _is_imported(value):
             codes = list(_nested(value.__code__))
@@ -87,7 +88,8 @@ def _is_imported(function: FunctionType) -> bool:
 def _is_own_object(value: Any) -> bool:
     """An object of the script's, or one of its classes, whose attributes can be set as well."""
     kind = value if isinstance(value, type) else type(value)
-    return kind is SimpleNamespace or kind.__module__.partition(".")[0] not in LIBRARIES
+    is_library = str(kind.__module__).partition(".")[0] in LIBRARIES
+    return kind is SimpleNamespace or not (is_library or issubclass(kind, enum.Enum))
 
 
 def _counts_across_batches(code: CodeType) -> bool:
