@@ -39,9 +39,9 @@ const SHORT_NAMES: [(&str, &str); 28] = [
     ("PST", "America/Los_Angeles"),
     ("SST", "Pacific/Guadalcanal"),
     ("VST", "Asia/Ho_Chi_Minh"),
-    ("EST", "-05:00"),
-    ("MST", "-07:00"),
-    ("HST", "-10:00"),
+    ("EST", "America/Panama"),
+    ("MST", "America/Phoenix"),
+    ("HST", "Pacific/Honolulu"),
 ];
 
 /// All times are seconds since 1970.

@@ -6,7 +6,7 @@ use crate::formats::clock::{ISO_DATE, ISO_TIMESTAMP_NTZ, Patterns, iso_timestamp
 use crate::formats::options::flag;
 use crate::time::interval::Units;
 use crate::time::pattern::{ParserPolicy, Pattern};
-use crate::time::{DAY, parse, zone::Zone};
+use crate::time::{parse, zone::Zone};
 use firesteel_spark_tree::{Condition, Options};
 
 /// An invalid pattern is an error only where a value needs it.
@@ -77,15 +77,14 @@ impl DocumentOptions {
 
     pub fn read_date(&self, text: &str) -> Result<Option<i32>> {
         let Some(pattern) = given(&self.date)? else { return Ok(parse::date(text)) };
-        let days = pattern.read(text)?.and_then(|moment| moment.local.div_euclid(DAY).try_into().ok());
-        Ok(days.or_else(|| parse::date(text).filter(|_| self.has_fallback)))
+        Ok(pattern.read_date(text)?.or_else(|| parse::date(text).filter(|_| self.has_fallback)))
     }
 
     pub fn read_timestamp(&self, text: &str) -> Result<Option<i64>> {
         let moment = match given(&self.timestamp)? {
-            Some(pattern) => {
-                pattern.read(text)?.or_else(|| parse::timestamp(text).filter(|_| self.has_fallback))
-            }
+            Some(pattern) => pattern
+                .read(text, &self.zone)?
+                .or_else(|| parse::timestamp(text).filter(|_| self.has_fallback)),
             None => parse::timestamp(text),
         };
         Ok(moment.map(|moment| moment.on_today(&self.zone).instant(&self.zone)))
@@ -93,7 +92,7 @@ impl DocumentOptions {
 
     pub fn read_timestamp_ntz(&self, text: &str) -> Result<Option<i64>> {
         let moment = match given(&self.timestamp_ntz)? {
-            Some(pattern) => pattern.read(text)?,
+            Some(pattern) => pattern.read(text, &Zone::UTC)?,
             None => parse::timestamp(text),
         };
         Ok(moment.filter(|moment| moment.zone.is_none() && !moment.only_time).map(|moment| moment.local))

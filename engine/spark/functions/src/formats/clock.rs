@@ -121,7 +121,7 @@ fn usable(pattern: &Compiled) -> Result<Option<&Pattern>, Condition> {
 
 /// Fails for a text that only the legacy parser reads.
 fn guarded<T>(guard: &Option<Pattern>, text: &str) -> Result<Option<T>, Condition> {
-    guard.as_ref().map_or(Ok(()), |guard| guard.check_legacy(text)).map(|()| None)
+    guard.as_ref().map_or(Ok(()), |guard| guard.check_legacy(text, None)).map(|()| None)
 }
 
 /// Reads and writes dates and times. A text that does not fit gives `None`.
@@ -174,7 +174,7 @@ impl Clock {
     #[inline]
     fn exact_instant(&self, text: &str) -> Result<Option<i64>, Condition> {
         match usable(&self.timestamp)? {
-            Some(pattern) => Ok(pattern.read(text)?.map(|moment| moment.instant(&self.zone))),
+            Some(pattern) => Ok(pattern.read(text, &self.zone)?.map(|moment| moment.instant(&self.zone))),
             None if let Some(micros) = self.cast_instant(text) => Ok(Some(micros)),
             None => guarded(&self.timestamp_guard, text),
         }
@@ -192,7 +192,7 @@ impl Clock {
     pub fn timestamp(&self, text: &str) -> Result<Option<i64>, Condition> {
         let pattern = usable(&self.timestamp_ntz)?;
         let moment = match pattern {
-            Some(pattern) => pattern.read(text)?,
+            Some(pattern) => pattern.read(text, &Zone::UTC)?,
             None => parse::timestamp(text),
         };
         match moment.filter(|moment| moment.zone.is_none() && !moment.only_time) {

@@ -231,9 +231,13 @@ pub(crate) fn to_timestamp(call: &Call<'_>) -> Result<ArrayRef> {
     let (texts, patterns) = (call.text(0)?, call.text(1)?);
     call.instants(|row| {
         let (Some(text), Some(pattern)) = (texts.get(row), patterns.get(row)) else { return Ok(None) };
-        match known.get(pattern)?.read(text)? {
-            Some(moment) if ntz => Ok(Some(moment.local)),
-            Some(moment) => Ok(Some(moment.instant(&zone))),
+        let compiled = known.get(pattern)?;
+        let micros = match ntz {
+            true => compiled.read_local(text)?,
+            false => compiled.read(text, &zone)?.map(|moment| moment.instant(&zone)),
+        };
+        match micros {
+            Some(micros) => Ok(Some(micros)),
             None => unreadable(call, 2, text, pattern, "try_to_timestamp"),
         }
     })
@@ -244,7 +248,7 @@ pub(crate) fn to_date(call: &Call<'_>) -> Result<ArrayRef> {
     let zone = call.zone()?;
     call.dates(|row| {
         let (Some(text), Some(pattern)) = (texts.get(row), patterns.get(row)) else { return Ok(None) };
-        match known.get(pattern)?.read(text)? {
+        match known.get(pattern)?.read(text, &zone)? {
             Some(moment) => Ok(i32::try_from(zone.local(moment.instant(&zone)).div_euclid(DAY)).ok()),
             None => unreadable(call, 2, text, pattern, "try_to_date"),
         }
@@ -260,7 +264,7 @@ pub(crate) fn unix_timestamp(call: &Call<'_>) -> Result<ArrayRef> {
     let (texts, patterns) = (call.text(0)?, call.text(1)?);
     call.longs(|row| {
         let (Some(text), Some(pattern)) = (texts.get(row), patterns.get(row)) else { return Ok(None) };
-        match known.get(pattern)?.read(text)? {
+        match known.get(pattern)?.read(text, &zone)? {
             Some(moment) => Ok(Some(moment.instant(&zone) / SECOND)),
             None => unreadable(call, 2, text, pattern, "try_to_timestamp"),
         }

@@ -40,7 +40,7 @@ pub(crate) fn to_time<const TRY: bool>(call: &Call<'_>) -> Result<ArrayRef> {
             None => parse_time(text),
             Some(None) => return Ok(None),
             Some(Some(pattern)) => {
-                Pattern::parse(pattern)?.read(text)?.map(|moment| moment.local.rem_euclid(DAY) * 1000)
+                Pattern::parse(pattern)?.read_local(text)?.map(|local| local.rem_euclid(DAY) * 1000)
             }
         };
         match found {

@@ -89,6 +89,29 @@ pub(super) fn zone_name(id: &str, is_long: bool, is_summer: bool) -> Option<&'st
     ZONES.of_zone.get(id)?.get(2 * usize::from(is_long) + usize::from(is_summer)).copied()
 }
 
+/// The region with this id, in any case.
+pub(super) fn region(id: &str) -> Option<Zone> {
+    Zone::find(id).or_else(|| Zone::find(ZONES.of_zone.keys().find(|known| known.eq_ignore_ascii_case(id))?))
+}
+
+/// Names that do not say whether it is summer.
+pub(super) fn strip_generic_zone_name(text: &str) -> Option<(Zone, &str)> {
+    const NAMES: [&str; 8] =
+        ["ET", "Eastern Time", "CT", "Central Time", "MT", "Mountain Time", "PT", "Pacific Time"];
+    const ZONES: [&str; 4] = ["America/New_York", "America/Chicago", "America/Denver", "America/Los_Angeles"];
+    let (index, rest) = strip_name(text, &NAMES)?;
+    Some((Zone::find(ZONES[index / 2])?, rest))
+}
+
+/// As [`strip_zone_name`], for the legacy parsers. They take `IST` for Israel's, unless the session's zone has that name.
+pub(super) fn strip_legacy_zone_name<'a>(text: &'a str, session: &Zone) -> Option<(Zone, bool, &'a str)> {
+    let of_zone = |zone: Zone| {
+        let (index, rest) = strip_name(text, ZONES.of_zone.get(zone.id("").as_str())?)?;
+        Some((zone, index % 2 == 1, rest))
+    };
+    of_zone(*session).or_else(|| of_zone(Zone::find("Asia/Jerusalem")?)).or_else(|| strip_zone_name(text))
+}
+
 /// The zone whose name a text begins with, whether that is the name of its summer time, and the rest of the text.
 pub(super) fn strip_zone_name(text: &str) -> Option<(Zone, bool, &str)> {
     let (index, rest) = strip_name(text, &ZONES.names)?;

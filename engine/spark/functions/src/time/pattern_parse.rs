@@ -1,6 +1,6 @@
 //! Parses a text by a pattern, as Java's `DateTimeFormatter` does in its strict mode.
 
-use super::names::{ERAS, strip_name, strip_zone_name};
+use super::names::{ERAS, region, strip_generic_zone_name, strip_name, strip_zone_name};
 use super::pattern::{Item, ParserPolicy, Pattern, UPGRADE};
 use super::{DAY, HOUR, MINUTE, SECOND, civil, parse::Moment, zone::Zone};
 use firesteel_spark_tree::Condition;
@@ -29,11 +29,32 @@ fn set(field: &mut Option<i64>, value: i64) -> Option<()> {
     (*field.get_or_insert(value) == value).then_some(())
 }
 
+fn is_possible(zone: Zone) -> bool {
+    !matches!(zone, Zone::Fixed(offset) if offset.abs() > 18 * HOUR)
+}
+
 impl Pattern {
     /// The moment that a text names; `None` if it does not follow the pattern, or its fields contradict each other.
-    pub fn read(&self, text: &str) -> Result<Option<Moment>, Condition> {
+    /// The legacy parser has rules of its own for a time in the session's `zone`.
+    pub fn read(&self, text: &str, zone: &Zone) -> Result<Option<Moment>, Condition> {
+        Ok(self.read_any_offset(text, Some(zone))?.filter(|moment| moment.zone.is_none_or(is_possible)))
+    }
+
+    /// Without a zone, whichever the text has.
+    pub(crate) fn read_local(&self, text: &str) -> Result<Option<i64>, Condition> {
+        Ok(self.read_any_offset(text, None)?.map(|moment| moment.local))
+    }
+
+    /// The days since 1970 that a text names.
+    #[inline]
+    pub(crate) fn read_date(&self, text: &str) -> Result<Option<i32>, Condition> {
+        Ok(self.read_local(text)?.and_then(|local| local.div_euclid(DAY).try_into().ok()))
+    }
+
+    #[inline]
+    fn read_any_offset(&self, text: &str, zone: Option<&Zone>) -> Result<Option<Moment>, Condition> {
         if self.policy == ParserPolicy::Legacy {
-            return Ok(self.read_legacy(text));
+            return Ok(self.read_legacy(text, zone));
         }
         self.check_readable()?;
         if self.fixed.items == self.items.len()
@@ -45,20 +66,14 @@ impl Pattern {
         let rest = self.read_items(&self.items, text, &mut fields);
         let moment = rest.filter(|rest| rest.is_empty()).and_then(|_| self.moment(fields));
         if moment.is_none() {
-            self.check_legacy(text)?;
+            self.check_legacy(text, zone)?;
         }
         Ok(moment)
     }
 
-    /// The days since 1970 that a text names.
-    #[inline]
-    pub(crate) fn read_date(&self, text: &str) -> Result<Option<i32>, Condition> {
-        Ok(self.read(text)?.and_then(|moment| moment.local.div_euclid(DAY).try_into().ok()))
-    }
-
     /// Under the policy `EXCEPTION`, fails for a text that the legacy parser reads.
-    pub(crate) fn check_legacy(&self, text: &str) -> Result<(), Condition> {
-        if self.policy != ParserPolicy::Exception || self.read_legacy(text).is_none() {
+    pub(crate) fn check_legacy(&self, text: &str, zone: Option<&Zone>) -> Result<(), Condition> {
+        if self.policy != ParserPolicy::Exception || self.read_legacy(text, zone).is_none() {
             return Ok(());
         }
 
@@ -90,6 +105,11 @@ impl Pattern {
         if let (Some(_), Some(month), Some(_)) = (fields.year, fields.month, fields.day) {
             set(&mut fields.weekday, civil::weekday(days))?;
             set(&mut fields.quarter, (month + 2) / 3)?;
+        }
+        // Java checks an offset only when it has a whole date and a time to apply it to.
+        let has_time = fields.hour.or(fields.hour_of_half.and(fields.half)).is_some();
+        if has_time && fields.year.and(fields.month).and(fields.day).is_some() {
+            fields.zone.is_none_or(is_possible).then_some(())?;
         }
         let hour = fields.hour.unwrap_or(fields.hour_of_half.unwrap_or(0) + 12 * fields.half.unwrap_or(0));
         set(&mut fields.hour_of_half, hour % 12)?;
@@ -219,23 +239,41 @@ fn read_zone(letter: char, count: usize, text: &str) -> Option<(Zone, &str)> {
         ('X' | 'x' | 'Z', 5) => read_offset(text, ":", 2..=3),
         ('O' | 'Z', _) => {
             let rest = strip_name(text, &["GMT"])?.1;
-            let end = rest.find(|c: char| !c.is_ascii_digit() && !"+-:".contains(c)).unwrap_or(rest.len());
-            let fits = count == 1 || end == 0 || end >= 6;
-            Some((Zone::find(&format!("GMT{}", &rest[..end])).filter(|_| fits)?, &rest[end..]))
+            match rest.as_bytes() {
+                [sign @ (b'+' | b'-'), b'0'..=b'9', more @ ..]
+                    if count == 1 && !more.first().is_some_and(u8::is_ascii_digit) =>
+                {
+                    let padded = format!("{}0{}", char::from(*sign), &rest[1..]);
+                    read_offset(&padded, ":", 1..=3)
+                        .map(|(zone, left)| (zone, &rest[rest.len() - left.len()..]))
+                }
+                [b'+' | b'-', ..] => read_offset(rest, ":", if count == 1 { 1..=3 } else { 2..=3 }),
+                _ => Some((Zone::UTC, rest)),
+            }
         }
-        _ if text.starts_with(['+', '-']) => read_offset(text, ":", 2..=3),
+        _ if text.starts_with(['+', '-']) => possible_offset(text),
         _ => {
             if let Some((_, rest)) = strip_name(text, &["UTC", "GMT", "UT"]) {
-                return read_offset(rest, ":", 2..=3).or(Some((Zone::UTC, rest)));
+                return possible_offset(rest).or(Some((Zone::UTC, rest)));
             }
             let end = text.find(|c: char| !c.is_ascii_alphanumeric() && !"+-/_".contains(c));
             let (id, rest) = text.split_at(end.unwrap_or(text.len()));
-            let by_id = Zone::find(id).filter(|_| id.len() > 3 || letter == 'V').map(|zone| (zone, rest));
+            let by_id =
+                (id.len() > 3 || letter == 'V').then(|| region(id)).flatten().map(|zone| (zone, rest));
+            let by_name = || strip_zone_name(text).map(|(zone, _, rest)| (zone, rest));
+            let has_style =
+                |(_, rest): &(Zone, &str)| text[..text.len() - rest.len()].contains(' ') == (count == 4);
             by_id.or_else(|| {
-                strip_zone_name(text).filter(|_| letter == 'z').map(|(zone, _, rest)| (zone, rest))
+                by_name()
+                    .or_else(|| strip_generic_zone_name(text))
+                    .filter(|found| letter == 'z' && has_style(found))
             })
         }
     }
+}
+
+fn possible_offset(text: &str) -> Option<(Zone, &str)> {
+    read_offset(text, ":", 2..=3).filter(|(zone, _)| is_possible(*zone))
 }
 
 /// A sign and so many of hours, minutes and seconds, of two digits each.
@@ -256,5 +294,5 @@ pub(super) fn read_offset<'a>(
             _ => break,
         }
     }
-    (offset <= 18 * HOUR).then(|| (Zone::Fixed(if text.starts_with('-') { -offset } else { offset }), rest))
+    Some((Zone::Fixed(if text.starts_with('-') { -offset } else { offset }), rest))
 }

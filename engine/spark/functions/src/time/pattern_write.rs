@@ -1,5 +1,6 @@
 //! Formats dates and timestamps by a pattern.
 
+use super::legacy_parse::FIRST_GREGORIAN_DAY;
 use super::names::{ERAS, zone_name};
 use super::pattern::{Item, ParserPolicy, Pattern};
 use super::zone::Zone;
@@ -40,6 +41,10 @@ impl Pattern {
         offset: i64,
         out: &mut String,
     ) {
+        // The legacy calendar lacks the ten days before 15 October 1582.
+        let is_skipped = self.policy == ParserPolicy::Legacy
+            && (FIRST_GREGORIAN_DAY - 10..FIRST_GREGORIAN_DAY).contains(&days);
+        let days = if is_skipped { FIRST_GREGORIAN_DAY } else { days };
         let (year, month, day) = civil::date(days);
         let fields = Fields { days, year, month, day, micros, zone, zone_id, offset };
         let mut items = self.used_items();

@@ -59,6 +59,14 @@ impl Zone {
         in_month(1).min(in_month(7))
     }
 
+    /// As `java.util.TimeZone` has it, which knows no local mean time.
+    pub(super) fn legacy_offset(&self, instant: i64) -> i64 {
+        match self {
+            Self::Fixed(offset) => *offset,
+            Self::Named(region) => FileZone::Region(*region).java_offset(instant.div_euclid(SECOND)) * SECOND,
+        }
+    }
+
     /// What clocks show at an instant, as microseconds since 1970.
     #[inline]
     pub fn local(&self, instant: i64) -> i64 {
