@@ -37,6 +37,8 @@ INFERENCE = {
     "infer_map_from_first_pair": ("spark.sql.pyspark.legacy.inferMapTypeFromFirstPair.enabled", "true"),
     "prefer_timestamp_ntz": (TIMESTAMP_TYPE, "timestamp_ntz"),
 }
+# Later releases of PySpark call `str` for what is declared as a string. Earlier ones leave that to Java.
+CONVERTS_DECLARED_ROWS = types._create_converter(types.StringType())(1) == "1"
 # Larger tables are uploaded as artifacts, not inside the plan.
 INLINE_BYTES_MAX = 16 << 20
 # Without Arrow, pandas gets lists, rows and byte arrays for these.
@@ -146,6 +148,8 @@ def _to_table(session: Any, data: Any, schema: Any, verifies: bool) -> tuple[Any
         verify = types._make_type_verifier(struct)
         for row in data if verifies else ():
             verify(row)
+        if CONVERTS_DECLARED_ROWS:
+            data = list(map(types._create_converter(struct), data))
     else:
         raise PySparkTypeError(f"a schema is a StructType, its text or a list of names, not {type(schema).__name__}")
 

@@ -2,7 +2,7 @@
 
 use super::CsvReadOptions;
 use crate::rows;
-use firesteel_spark_functions::formats::csv::{Breaks, Tokens};
+use firesteel_spark_functions::formats::csv::{Breaks, SIGHT_BYTES, Tokens, without_break};
 use std::sync::Arc;
 
 pub struct Records {
@@ -76,8 +76,13 @@ impl Records {
                 continue;
             }
             let end = self.reading.dialect.record(text, at, breaks, &mut self.tokens);
-            let is_whole = last || end < text.len();
-            return is_whole.then(|| Record { start: at, end, next: end + breaks.at(text, end) });
+            let is_in_doubt = breaks != Breaks::Newline && text.get(end) == Some(&b'\n');
+            let is_whole = last || end + if is_in_doubt { SIGHT_BYTES } else { 0 } < text.len();
+            let next = end + breaks.at(text, end);
+
+            let own = &text[at..if matches!(breaks, Breaks::Given { .. }) { end } else { next }];
+            let end = at + without_break(own).len();
+            return is_whole.then_some(Record { start: at, end, next });
         }
         None
     }

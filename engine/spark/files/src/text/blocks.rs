@@ -55,6 +55,7 @@ struct State {
     /// Whether the line before the range is still to be passed.
     passes_line: bool,
     is_start: bool,
+    has_mark: bool,
     /// Whether the text begins behind a line feed. Carriage returns end lines, too, but no file is cut at them.
     is_at_line: bool,
     has_ended: bool,
@@ -145,6 +146,7 @@ impl State {
             passes_line: range.as_ref().is_some_and(|range| range.start > 0),
             end: range.map(|range| range.end),
             is_start: start == 0,
+            has_mark: false,
             is_at_line: true,
             has_ended: false,
         }))
@@ -165,7 +167,11 @@ impl State {
                     self.has_ended = true;
                     continue;
                 }
-                Ok(Some(piece)) => self.characters.push(&piece, false, &mut self.text),
+                Ok(Some(piece)) => {
+                    // A decoder may take the mark away.
+                    self.has_mark |= self.is_start && self.text.is_empty() && piece.starts_with(MARK);
+                    self.characters.push(&piece, false, &mut self.text);
+                }
                 Ok(None) => {
                     self.characters.push(&[], true, &mut self.text);
                     self.has_ended = true;
@@ -177,8 +183,11 @@ impl State {
             }
             if std::mem::take(&mut self.is_start) && self.text.starts_with(MARK) {
                 self.text.drain(..MARK.len());
-                self.parser.note_mark();
+                self.has_mark = true;
                 self.at += MARK.len() as u64;
+            }
+            if std::mem::take(&mut self.has_mark) {
+                self.parser.note_mark();
             }
             if self.passes_line {
                 let Some(line) = memchr::memchr(b'\n', &self.text) else {

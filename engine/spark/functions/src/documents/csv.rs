@@ -69,7 +69,7 @@ pub(crate) fn from_csv(call: &Call<'_>) -> Result<ArrayRef> {
                 None => field.null()?,
             }
         }
-        Ok(if count == 0 && !fits { Added::Blank } else { Added::Value { fits } })
+        Ok(if count == 0 && !fits { Added::Blank } else { Added::Line { fits } })
     })
 }
 

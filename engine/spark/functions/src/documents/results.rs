@@ -4,6 +4,7 @@ use super::options::DocumentOptions;
 use crate::call::Call;
 use crate::error::{Fault, Result, runtime};
 use crate::formats::columns::Column;
+use crate::formats::csv::without_break;
 use arrow::array::ArrayRef;
 use arrow::datatypes::DataType;
 
@@ -26,6 +27,10 @@ pub(super) enum Added {
     Value {
         fits: bool,
     },
+    /// The same of CSV, whose malformed record is kept without its line break.
+    Line {
+        fits: bool,
+    },
     /// The NULLs of a text that holds no record. They do not fit, and there is no malformed record to keep.
     Blank,
 }
@@ -45,6 +50,9 @@ pub(super) fn each_record(
         let added = texts.get(row).map(|text| add(text, &mut column).map(|added| (text, added)));
         let (text, fits, is_kept) = match added.transpose()? {
             Some((text, Added::Value { fits })) => (text, fits, !fits && !text.is_empty()),
+            Some((text, Added::Line { fits })) => {
+                (&text[..without_break(text.as_bytes()).len()], fits, !fits)
+            }
             Some((text, Added::Blank)) => (text, false, false),
             Some((_, Added::Null)) | None => {
                 column.null()?;

@@ -5,6 +5,9 @@ use super::bytes::{Block, find};
 use super::options::Dialect;
 use std::ops::Range;
 
+/// What follows a record may decide where it ends, up to so many bytes behind a `\n`.
+pub const SIGHT_BYTES: usize = 4096;
+
 /// What ends a record. A file's first line break says it for all of the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Breaks {
@@ -54,6 +57,12 @@ impl Breaks {
     pub fn next(self, text: &[u8], start: usize) -> usize {
         (start..text.len()).find(|at| self.at(text, *at) > 0).unwrap_or(text.len())
     }
+}
+
+/// The text of a record lacks one line break, whichever that is, and even one within quotes.
+pub fn without_break(record: &[u8]) -> &[u8] {
+    let record = record.strip_suffix(b"\n").unwrap_or(record);
+    record.strip_suffix(b"\r").unwrap_or(record)
 }
 
 /// A record's values, one after another.
@@ -142,12 +151,18 @@ impl Dialect {
                     end
                 }
                 _ => {
-                    let end = self.end_of_value(text, at, breaks);
-                    let mut range = at..end;
-                    while self.trims_end && range.end > range.start && is_space(text[range.end - 1]) {
-                        range.end -= 1;
+                    let mut end = self.end_of_value(text, at, breaks);
+                    if matches!(breaks, Breaks::Both | Breaks::CarriageReturn)
+                        && end > at
+                        && text.get(end) == Some(&b'\n')
+                    {
+                        end = self.end_behind_newline(text, end, breaks);
                     }
-                    tokens.spans.push(Span { range, is_rewritten: false });
+                    if self.trims_end || self.separator.len() > 1 {
+                        self.add_unquoted(text, at..end, tokens);
+                    } else {
+                        tokens.spans.push(Span { range: at..end, is_rewritten: false });
+                    }
                     end
                 }
             };
@@ -156,6 +171,54 @@ impl Dialect {
             }
             at = end + self.separator.len();
         }
+    }
+
+    /// Spark's parser has other rules for a separator of several characters.
+    fn has_long_separator(&self) -> bool {
+        self.separator.iter().skip(1).any(|byte| byte & 0xC0 != 0x80)
+    }
+
+    /// Spark's parser finishes the last value of a text in another way than the others. These are the results.
+    fn add_unquoted(&self, text: &[u8], mut range: Range<usize>, tokens: &mut Tokens) {
+        let (is_last, is_long, before) =
+            (range.end == text.len(), self.has_long_separator(), tokens.rewritten.len());
+        let was_empty = range.is_empty();
+        while self.trims_end && !(is_last && is_long) && !range.is_empty() && is_space(text[range.end - 1]) {
+            range.end -= 1;
+        }
+
+        let value = &text[range.clone()];
+        let doubles_quote = is_last && is_long && value.last().copied() == self.quote;
+        if doubles_quote {
+            tokens.rewritten.extend(value.iter().copied().chain(self.quote));
+        }
+        let follows_quotes = || {
+            tokens
+                .spans
+                .iter()
+                .rfind(|span| span.is_rewritten || !span.range.is_empty())
+                .is_some_and(|span| span.is_rewritten)
+        };
+        // Such a value is the empty text, and not NULL.
+        let is_empty_text = match was_empty {
+            true => is_last && is_long && follows_quotes(),
+            false => value.is_empty() && (is_last || is_long),
+        };
+        tokens.spans.push(match doubles_quote || is_empty_text {
+            true => Span { range: before..tokens.rewritten.len(), is_rewritten: true },
+            false => Span { range, is_rewritten: false },
+        });
+    }
+
+    /// Where records end with `\r`, a `\n` alone belongs to its value if a separator or such an end is in sight.
+    #[cold]
+    fn end_behind_newline(&self, text: &[u8], newline: usize, breaks: Breaks) -> usize {
+        let is_end = |at: &usize| {
+            self.is_separator(text, *at)
+                || text[*at] == b'\r' && breaks.at(text, *at) > 0 && at + 1 < text.len()
+        };
+        let mut in_sight = newline..text.len().min(newline + SIGHT_BYTES);
+        in_sight.find(is_end).filter(|_| !self.has_long_separator()).unwrap_or(newline)
     }
 
     #[inline(always)]
@@ -284,8 +347,12 @@ impl Quoted<'_> {
         self.value.extend(quote);
         let mut open = self.text.get(start).copied();
         let (mut at, mut swallowed) = (start, 0);
+        let end_of_line = self.dialect.has_long_separator().then(|| self.breaks.next(self.text, start));
+        let ends = |this: &Self, at| {
+            end_of_line.map_or_else(|| this.dialect.ends_value(this.text, at, this.breaks), |end| at >= end)
+        };
         loop {
-            while at < self.text.len() && !self.dialect.ends_value(self.text, at, self.breaks) {
+            while at < self.text.len() && !ends(self, at) {
                 let byte = self.text[at];
                 if Some(byte) == quote || Some(byte) == escape {
                     if self.mark(byte, &mut open) {
@@ -319,6 +386,10 @@ impl Quoted<'_> {
             if !is_space(self.text[at]) {
                 let quote = self.dialect.quote;
                 self.value.extend(quote);
+                if self.dialect.has_long_separator() {
+                    // From here on the parser looks for no such separator.
+                    return self.unquoted(start, self.breaks.next(self.text, at), begun);
+                }
                 let end = self.unquoted(start, at, begun);
                 // At the end of a text the parser takes this quote for one that was left open.
                 let is_doubled = Some(self.text[at]) != quote && self.text.get(at + 1).copied() == quote;

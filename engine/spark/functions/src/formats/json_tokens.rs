@@ -135,7 +135,10 @@ impl<'a> Tokens<'a> {
     fn take(&mut self) -> Option<u8> {
         let byte = self.peek()?;
         self.position += 1;
-        if !self.is_of_bytes && byte >= 0xc0 {
+        if !self.is_of_bytes && byte >= 0xf0 {
+            // In Java such a character is two.
+            self.position = self.text.len().min(self.position + 1);
+        } else if !self.is_of_bytes && byte >= 0x80 {
             self.skip_while(|byte| byte & 0xc0 == 0x80);
         }
         Some(byte)
@@ -189,7 +192,12 @@ impl<'a> Tokens<'a> {
                     b'u' => (0..4).try_for_each(|_| self.take().filter(u8::is_ascii_hexdigit).map(drop))?,
                     b'"' | b'\\' | b'/' | b'b' | b'f' | b'n' | b'r' | b't' => {}
                     b'\'' if self.grammar.single_quotes => {}
-                    _ => self.grammar.any_escape.then_some(())?,
+                    _ => {
+                        if self.is_of_bytes {
+                            self.skip_while(|byte| byte & 0xc0 == 0x80);
+                        }
+                        self.grammar.any_escape.then_some(())?
+                    }
                 },
                 ..b' ' => self.grammar.control_characters.then_some(())?,
                 lead @ 0x80.. if self.is_of_bytes => {

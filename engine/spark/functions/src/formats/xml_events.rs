@@ -36,6 +36,10 @@ pub(crate) struct Events<'a> {
     peeked: Option<Event<'a>>,
     /// The element whose start has ended with a slash.
     empty: Option<&'a str>,
+    /// The last text has ended in an error, which comes next.
+    has_failed: bool,
+    /// Each error right behind an end tag closes a further element.
+    is_behind_end: bool,
 }
 
 fn is_space(letter: char) -> bool {
@@ -43,7 +47,10 @@ fn is_space(letter: char) -> bool {
 }
 
 fn starts_name(letter: char) -> bool {
-    letter.is_ascii_alphabetic() || matches!(letter, '_' | ':') || letter >= 'À' && letter.is_alphabetic()
+    letter.is_ascii_alphabetic()
+        || matches!(letter, '_' | ':')
+        || letter >= 'À' && letter.is_alphabetic()
+        || letter > '\u{ffff}'
 }
 
 fn is_in_name(letter: char) -> bool {
@@ -54,12 +61,21 @@ fn is_in_name(letter: char) -> bool {
 
 impl<'a> Events<'a> {
     pub fn new(text: &'a str, nesting: Nesting) -> Self {
-        Self { text, position: 0, nesting, is_exhausted: false, peeked: None, empty: None }
+        Self {
+            text,
+            position: 0,
+            nesting,
+            is_exhausted: false,
+            peeked: None,
+            empty: None,
+            has_failed: false,
+            is_behind_end: false,
+        }
     }
 
     /// Whether no event has been read ahead, so that another parser can go on from here.
     pub fn is_settled(&self) -> bool {
-        self.peeked.is_none() && self.empty.is_none()
+        self.peeked.is_none() && self.empty.is_none() && !self.has_failed
     }
 
     pub fn peek(&mut self) -> Option<&Event<'a>> {
@@ -112,6 +128,25 @@ impl<'a> Events<'a> {
     }
 
     fn read(&mut self) -> Option<Event<'a>> {
+        if std::mem::take(&mut self.has_failed) {
+            return None;
+        }
+
+        let event = self.token();
+        match &event {
+            Some(event) => self.is_behind_end = matches!(event, Event::End(_)),
+            None if self.is_behind_end
+                && let Some(at) = self.nesting.names.rfind(' ') =>
+            {
+                self.nesting.names.truncate(at);
+                self.nesting.depth -= 1;
+            }
+            None => {}
+        }
+        event
+    }
+
+    fn token(&mut self) -> Option<Event<'a>> {
         if let Some(name) = self.empty.take() {
             return self.close(name);
         }
@@ -129,6 +164,7 @@ impl<'a> Events<'a> {
                 '/' => return self.end_tag(),
                 first => return self.start_tag(first),
             }
+            self.is_behind_end = false;
         }
     }
 
@@ -219,6 +255,7 @@ impl<'a> Events<'a> {
             |letter| (letter >= ' ' || matches!(letter, '\n' | '\t')) && !matches!(letter, '<' | '&' | ']');
         let mut text = Cow::Borrowed(self.take_while(is_plain));
         loop {
+            self.is_behind_end &= text.is_empty();
             if self.rest().starts_with("<![CDATA[") {
                 self.position += "<![CDATA[".len();
                 let (start, data) = (self.position, self.take_until("]]>")?);
@@ -236,14 +273,19 @@ impl<'a> Events<'a> {
                     '&' => self.reference()?,
                     '\r' => self.line_break('\n'),
                     ']' if !self.rest().starts_with("]>") => ']',
-                    ']' => return self.take_until(">").and(None),
-                    _ => return None,
+                    ']' => return self.take_until(">").and_then(|_| self.before_error(text + "]]")),
+                    _ => return self.before_error(text),
                 };
                 text.to_mut().push(letter);
             }
             let plain = self.take_while(is_plain);
             text.to_mut().push_str(plain);
         }
+    }
+
+    fn before_error(&mut self, text: Cow<'a, str>) -> Option<Cow<'a, str>> {
+        self.has_failed = !text.is_empty();
+        self.has_failed.then_some(text)
     }
 
     /// An ampersand has been taken. Only the predefined entities are known.
