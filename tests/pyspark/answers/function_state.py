@@ -96,6 +96,16 @@ for layout, frame in layouts.items():
         counted = frame.select(F.spark_partition_id().alias("p"), F.udf(make(), "long")("id").alias("n"))
         print(layout, make.__name__, tuple(counted.agg(F.count_distinct("p", "n"), F.max("n")).first()))
 
+keyed = rows.repartition(4, "id")
+kept = {
+    "union": rows.union(rows).union(rows.repartition(2, "id")),
+    "union of the same keys": keyed.union(keyed),
+    "broadcast": keyed.join(F.broadcast(spark.range(7).toDF("day")), F.expr("id % 7 = day")),
+}
+for name, frame in kept.items():
+    counted = frame.select(F.spark_partition_id().alias("p"), F.udf(in_list(), "long")("id").alias("n"))
+    print(name, tuple(counted.agg(F.count_distinct("p", "n"), F.max("n"), F.max("p")).first()))
+
 for make in (in_namespace, in_class, in_base_class, in_heap):
     print(
         make.__name__,

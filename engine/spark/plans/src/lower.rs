@@ -131,6 +131,7 @@ impl Resolver<'_> {
     }
 
     pub fn filter(&self, rows: &mut Rows, condition: Expr) -> Result<()> {
+        crate::relation::drop_nulls_early(rows, &condition)?;
         let condition = crate::relation::with_conditions_marked(condition)?;
         self.lower(rows, vec![condition])?.into_iter().try_for_each(|condition| rows.keep_where(condition))
     }

@@ -106,6 +106,13 @@ impl Layout {
         Self { count, by, keys: Vec::new() }
     }
 
+    /// Which of the visible columns the keys are, if all are some.
+    pub fn key_places(&self, scope: &Scope) -> Option<Vec<usize>> {
+        let place =
+            |key: &PartitionKey| scope.columns.iter().position(|column| key.is_among(&[by_id(&column.id)]));
+        self.keys.iter().map(place).collect::<Option<Vec<_>>>().filter(|places| !places.is_empty())
+    }
+
     /// Whether rows that are equal in these columns share a partition, so that Spark needs no shuffle.
     pub fn is_clustered_by(&self, columns: &[Expr]) -> bool {
         !self.keys.is_empty() && self.keys.iter().all(|key| key.is_among(columns))

@@ -10,8 +10,11 @@ use crate::rows::Rows;
 use crate::scope::by_id;
 use datafusion::common::Column;
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::logical_expr::{Expr, LogicalPlan, ScalarUDF, TableProviderFilterPushDown};
+use datafusion::logical_expr::utils::{conjunction, split_conjunction};
+use datafusion::logical_expr::{Cast, Expr, LogicalPlan, ScalarUDF, TableProviderFilterPushDown, TryCast};
 use firesteel_expressions::LazyKind;
+use firesteel_operators::step_as;
+use firesteel_spark_python::{Language, Work};
 use firesteel_spark_tree::{DataType, JvmCall};
 
 fn is_unguarded(expr: &Expr) -> bool {
@@ -37,6 +40,40 @@ pub fn with_conditions_marked(condition: Expr) -> Result<Expr> {
         Ok(Transformed::yes(ScalarUDF::new_from_impl(call).call(arguments.to_vec())))
     });
     Ok(marked?.data)
+}
+
+/// The columns that are not NULL where a comparison in `condition` is true.
+fn compared_columns(condition: &Expr) -> Vec<&Column> {
+    let (mut open, mut found) = (split_conjunction(condition), Vec::new());
+    while let Some(part) = open.pop() {
+        match part {
+            Expr::Column(column) if !found.contains(&column) => found.push(column),
+            Expr::BinaryExpr(both) if both.op.returns_null_on_null() => {
+                open.extend([&*both.left, &*both.right])
+            }
+            Expr::Cast(Cast { expr, .. }) | Expr::TryCast(TryCast { expr, .. }) => open.push(expr),
+            _ => {}
+        }
+    }
+    found
+}
+
+/// Spark drops the NULLs that a join or a filter will drop before it calls a function, so many functions do not expect any.
+pub fn drop_nulls_early(rows: &mut Rows, condition: &Expr) -> Result<()> {
+    let is_jvm = |node: &LogicalPlan| {
+        Ok(step_as::<Work>(node).is_some_and(|work| work.environment.language == Language::Jvm))
+    };
+    let is_own = |column: &&Column| rows.plan.schema().has_column(column);
+    let columns = compared_columns(condition).into_iter().filter(is_own);
+    match conjunction(columns.map(|column| Expr::Column(column.clone()).is_not_null())) {
+        Some(checks)
+            if has(condition, is_unguarded)
+                || (condition.column_refs().len() > 1 && rows.plan.exists(is_jvm)?) =>
+        {
+            rows.keep_where(checks)
+        }
+        _ => Ok(()),
+    }
 }
 
 /// The columns whose conditions have to wait for such a function: those that it checks, or all if it counts rows.

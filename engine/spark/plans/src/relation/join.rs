@@ -1,15 +1,18 @@
 //! Joins.
 
+use super::guards::drop_nulls_early;
 use super::join_hints::with_hint;
 use crate::expression::{Names, Value};
 use crate::faults::{Fault, Result, quoted};
-use crate::position::Side;
+use crate::position::{JoinStrategy, Side, join_strategy};
 use crate::resolve::Resolver;
-use crate::rows::{Rows, renamed};
+use crate::rows::{Dealing, Layout, Rows, renamed};
 use crate::scope::{Column, Frame, Scope, same_name};
+use crate::size::is_small;
 use datafusion::common::NullEquality;
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, Join, JoinConstraint, JoinType, LogicalPlan, lit};
+use firesteel_operators::JoinHint;
 use firesteel_spark_functions::{self as functions, Kind, Position};
 use firesteel_spark_tree::{Expression, Generator, JoinCondition, JoinKind, Node, Relation, SubqueryKind};
 use std::sync::Arc;
@@ -153,6 +156,14 @@ impl Resolver<'_> {
             JoinKind::LeftSemi => JoinType::LeftSemi,
             JoinKind::LeftAnti => JoinType::LeftAnti,
         };
+        if let Some(filter) = &filter {
+            if matches!(join_type, JoinType::Inner | JoinType::LeftSemi | JoinType::Right) {
+                drop_nulls_early(&mut left, filter)?;
+            }
+            if !matches!(join_type, JoinType::Right | JoinType::Full) {
+                drop_nulls_early(&mut right, filter)?;
+            }
+        }
         let (filter, later) = match filter {
             Some(filter) => self.python_in_join([&mut left, &mut right], filter)?,
             None => (None, None),
@@ -180,9 +191,25 @@ impl Resolver<'_> {
         )?;
         let scope = if matches!(kind, JoinKind::LeftSemi | JoinKind::LeftAnti) { left.scope } else { both };
         let computed = left.computed.into_iter().chain(right.computed).collect();
-        let mut rows = Rows { scope, computed, ..Rows::new(LogicalPlan::Join(join), Vec::new()) };
+        let layout = self.layout_after(&join, [left.layout, right.layout]);
+        let mut rows = Rows { scope, computed, layout, ..Rows::new(LogicalPlan::Join(join), Vec::new()) };
         later.map_or(Ok(()), |later| self.filter(&mut rows, later))?;
         Ok((rows, pairs))
+    }
+
+    /// The partitions by a key that a script has asked for outlast a join whose other side Spark broadcasts.
+    fn layout_after(&self, join: &Join, layouts: [Option<Layout>; 2]) -> Option<Layout> {
+        let [left, right] =
+            layouts.map(|layout| layout.filter(|layout| matches!(layout.by, Dealing::Column(_))));
+        left.as_ref().or(right.as_ref()).filter(|_| self.outer.is_empty())?;
+
+        let conf = &self.session.conf;
+        let (layout, other) = match join_strategy(join, conf)? {
+            JoinStrategy::BroadcastHash { streamed: Side::Left, is_shuffled: false } => (left, &join.right),
+            JoinStrategy::BroadcastHash { streamed: Side::Right, is_shuffled: false } => (right, &join.left),
+            _ => return None,
+        };
+        layout.filter(|_| is_small(other, conf) || JoinHint::of(other) == Some(JoinHint::Broadcast))
     }
 
     /// As in Spark, `df.join(df, df.id == df.id)` compares the two sides.

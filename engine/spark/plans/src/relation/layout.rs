@@ -5,7 +5,7 @@ use crate::expression::{Names, int, sure};
 use crate::faults::{Result, illegal};
 use crate::resolve::Resolver;
 use crate::rows::{Dealing, Key, Layout, PartitionKey, Rows};
-use crate::scope::by_id;
+use crate::scope::{by_id, new_id};
 use arrow::compute::SortOptions;
 use arrow::datatypes::DataType as Arrow;
 use datafusion::logical_expr::expr::Sort;
@@ -17,7 +17,51 @@ use firesteel_spark_tree::{DataType, Expression, Literal, SortOrder};
 /// The default of `spark.sql.shuffle.partitions`.
 pub(super) const PARTITIONS: u32 = 200;
 
+/// The partitions of a union of two sides that a script has dealt out by keys.
+pub(super) struct UnitedPartitions {
+    id: String,
+    /// The number that the right side's first partition gets.
+    offset: u32,
+    count: u32,
+}
+
+impl UnitedPartitions {
+    const NAME: &str = "united";
+
+    pub fn of(left: &Rows, right: &Rows) -> Option<Self> {
+        let of_side = |rows: &Rows| {
+            let layout = rows.layout.as_ref().filter(|_| rows.stream.is_none())?;
+            let Layout { count: Some(count), by: Dealing::Column(id), .. } = layout else { return None };
+            Some((*count, id.clone(), layout.key_places(&rows.scope)))
+        };
+        let ((first, id, keys), (second, _, other_keys)) = (of_side(left)?, of_side(right)?);
+
+        // Spark merges the partitions of sides that are dealt out alike.
+        let offset = if first == second && keys.is_some() && keys == other_keys { 0 } else { first };
+        // With the same id, a chain of unions stays one node.
+        let id = if id.starts_with(Self::NAME) { id } else { new_id(Self::NAME) };
+        Some(Self { id, offset, count: offset.checked_add(second).filter(|count| *count < 1 << 20)? })
+    }
+
+    pub fn layout(self) -> Layout {
+        Layout::new(Some(self.count), Dealing::Column(self.id))
+    }
+}
+
 impl Resolver<'_> {
+    /// The column that tells a side's rows their partition in the union.
+    pub(super) fn united_partition(
+        &self,
+        rows: &mut Rows,
+        united: &UnitedPartitions,
+        is_right: bool,
+    ) -> Result<Expr> {
+        let is_there =
+            matches!(&rows.layout, Some(Layout { by: Dealing::Column(id), .. }) if *id == united.id);
+        let own = if is_there { by_id(&united.id) } else { self.partition_id(rows)? };
+        Ok(if is_right { own + lit(united.offset as i32) } else { own }.alias(&united.id))
+    }
+
     /// An unknown hint is ignored, as in Spark.
     pub(super) fn hint(&mut self, rows: Rows, name: &str, parameters: &[Expression]) -> Result<Rows> {
         let (count, keys) = match parameters {

@@ -24,7 +24,7 @@ mod sets;
 mod sources;
 mod statistics;
 
-pub(crate) use guards::with_conditions_marked;
+pub(crate) use guards::{drop_nulls_early, with_conditions_marked};
 pub(crate) use python::Calls;
 
 use crate::expression::Names;

@@ -1,6 +1,7 @@
 //! `UNION`, `INTERSECT`, `EXCEPT`, and rows that are there twice.
 
 use super::columns::all_of;
+use super::layout::UnitedPartitions;
 use crate::expression::{Value, null};
 use crate::faults::{Fault, Result};
 use crate::lower::place_among;
@@ -70,6 +71,8 @@ impl Resolver<'_> {
         let is_few = |rows: &Rows| rows.order.is_empty() || self.is_small(rows) || is_summed_up(&rows.plan);
         let order =
             (keeps_order && is_few(&left) && is_few(&right)).then(|| [new_id("side"), new_id("place")]);
+        let keeps_partitions = is_union && all && !is_sorted && self.outer.is_empty();
+        let partitions = keeps_partitions.then(|| UnitedPartitions::of(&left, &right)).flatten();
         let side = |mut rows: Rows, number: i32| -> Result<LogicalPlan> {
             let mut exprs = Vec::new();
             for (own, column) in rows.scope.columns.iter().zip(&scope.columns) {
@@ -88,6 +91,9 @@ impl Resolver<'_> {
                 let row = self.row_id(&mut rows)?;
                 exprs.extend([lit(number).alias(side), row.alias(place)]);
             }
+            if let Some(partitions) = &partitions {
+                exprs.push(self.united_partition(&mut rows, partitions, number == 1)?);
+            }
             project(if is_union && !all { with_duplicates(rows.plan) } else { rows.plan }, exprs)
         };
         let (left, right) = (side(left, 0)?, side(right, 1)?);
@@ -102,7 +108,8 @@ impl Resolver<'_> {
             SetOperator::Except => LogicalPlanBuilder::except(left, right, all)?,
         };
         let order = order.into_iter().flatten().map(Key::ascending).collect();
-        let rows = Rows { scope, order, ..Rows::new(plan, Vec::new()) };
+        let layout = partitions.map(UnitedPartitions::layout);
+        let rows = Rows { scope, order, layout, ..Rows::new(plan, Vec::new()) };
         if (is_union || is_collated) && !all { self.distinct(rows) } else { Ok(rows) }
     }
 
