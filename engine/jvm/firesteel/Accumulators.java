@@ -35,7 +35,10 @@ public final class Accumulators {
             return !Arrays.equals(whenReset, bytes());
         }
 
-        private void reset() {
+        private void reset(boolean goesOn) {
+            if (goesOn) {
+                accumulator.noteSent();
+            }
             accumulator.reset();
             if (!accumulator.isZero()) {
                 throw new IllegalStateException(
@@ -76,14 +79,14 @@ public final class Accumulators {
     }
 
     /** In an executor: what has been added since the last call. It is empty if nothing has. */
-    public static byte[] takeUpdates(List<Copy> copies) {
+    public static byte[] takeUpdates(List<Copy> copies, boolean partitionGoesOn) {
         List<Copy> changed = copies.stream().filter(Copy::hasChanged).toList();
         if (changed.isEmpty()) {
             return new byte[0];
         }
 
         byte[] updates = SparkSerDeUtils$.MODULE$.serialize(changed.stream().map(copy -> copy.accumulator).toList());
-        changed.forEach(Copy::reset);
+        changed.forEach(copy -> copy.reset(partitionGoesOn));
         return updates;
     }
 

@@ -61,6 +61,19 @@ object Accumulators {
     }
     println(atOnce.seq.distinct)
 
+    // A limit asks for no further object, so the row that would fail is never reached.
+    val calls = context.longAccumulator
+    val inverses = spark.range(0, 100000, 1, 1).map { id => calls.add(1); 1000 / (500 - id) }.filter(_ > 1).map(_ + 1)
+    println((inverses.take(3).toSeq, calls.value))
+    inverses.show(2)
+    println((inverses.limit(5).collect().length, calls.value))
+
+    // In a function, the value is that of the partition so far.
+    val samples = context.collectionAccumulator[Long]
+    val seen = context.longAccumulator
+    val numbered = udf { (id: Long) => if (samples.value.size < 3) samples.add(id); seen.add(1); seen.sum }
+    println((spark.range(0, 100000, 1, 1).agg(max(numbered($"id"))).first(), samples.value.asScala, seen.value))
+
     val unregistered = new DistinctWords
     println(Try(sales.foreach((sale: Sale) => unregistered.add(sale.shop))).isFailure)
   }
@@ -123,6 +136,15 @@ object FilterOrder {
     val seen = spark.sparkContext.longAccumulator
     val counted = spark.range(100).as[Long].filter { id => seen.add(1); id % 2 == 0 }
     println((counted.where($"id" < 10).count(), seen.value))
+
+    // A join or a comparison keeps NULL from a function before it.
+    val lower = udf((text: String) => text.toLowerCase)
+    val lowered = names.withColumn("lower", lower($"text"))
+    val wanted = Seq("a", "b").toDF("text")
+    sorted(lowered.join(wanted, "text"))
+    sorted(wanted.join(lowered, Seq("text"), "left"))
+    sorted(lowered.where($"lower" === $"text"))
+    sorted(names.where(lower($"text") === $"text"))
   }
 }
 

@@ -262,6 +262,13 @@ object DecimalSteps {
     sorted(prices.map(_._2.bigDecimal).filter((price: java.math.BigDecimal) => price.equals(new java.math.BigDecimal("1.5"))))
     println(prices.map(_._2).reduce(_ + _))
     sorted(prices.where("_1 = '1.5'").map(_._2.toString))
+    sorted(prices.groupByKey(_._2.toString).count())
+    sorted(prices.groupByKey(price => (price._2.scale, price._1)).mapGroups((key, all) => s"$key ${all.toList}"))
+    sorted(prices.groupByKey(price => Tuple1(price._2.scale)).agg(sum("_2").as[BigDecimal]).toDF("key", "sum"))
+    sorted(prices.groupByKey(price => (price._2.scale, 0)).mapValues(_._1.length).reduceGroups(_ + _).toDF("key", "sum"))
+    sorted(prices.map(_._2).groupByKey(_.scale).flatMapSortedGroups($"value".desc)((key, all) => all.map(_ * key)))
+    sorted(prices.groupByKey(_._2.scale).keys.toDF("scale"))
+    sorted(prices.groupByKey(_._2.scale).cogroup(sales.groupByKey(_.day))((key, own, other) => Seq((key, own.size, other.size))))
     sorted(prices.cache().map(_._2.toString))
     spark.catalog.clearCache()
   }

@@ -38,8 +38,9 @@ import scala.jdk.javaapi.CollectionConverters;
 public final class Datasets {
     private Datasets() {}
 
-    public static void show(Dataset<?> self, int rows, int truncate, boolean isVertical) {
-        self.showOriginal(rows, truncate, isVertical);
+    public static void show(Dataset<Object> self, int rows, int truncate, boolean isVertical) {
+        // One more row tells whether there are more.
+        TypedSteps.withRowsUpTo(self, rows < 0 ? 1 : rows + 1).showOriginal(rows, truncate, isVertical);
         scala.Console.println();
     }
 
@@ -76,7 +77,10 @@ public final class Datasets {
         return result.get();
     }
 
-    public static <K, T> KeyValueGroupedDataset<K, T> groupByKey(Dataset<T> self, Function1<T, K> key, Encoder<K> encoder) {
+    public static KeyValueGroupedDataset<Object, Object> groupByKey(Dataset<Object> self, Function1<Object, Object> key, Encoder<Object> encoder) {
+        if (TypedSteps.makesDecimals(self)) {
+            return TypedSteps.groupByKey(self, key, encoder);
+        }
         return withBoundRows(self).groupByKeyOriginal(key, encoder);
     }
 

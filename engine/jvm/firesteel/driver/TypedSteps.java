@@ -1,21 +1,41 @@
 package firesteel.driver;
 
+import static org.apache.spark.sql.functions.col;
+
 import java.io.Serializable;
 import java.util.Collections;
 import java.util.Map;
 import java.util.WeakHashMap;
+import java.util.stream.Stream;
+import org.apache.spark.sql.Column;
 import org.apache.spark.sql.Encoder;
+import org.apache.spark.sql.Encoders;
+import org.apache.spark.sql.catalyst.encoders.AgnosticEncoders;
 import org.apache.spark.sql.connect.Dataset;
+import org.apache.spark.sql.connect.KeyValueGroupedDataset;
+import org.apache.spark.sql.connect.KeyValueGroupedDatasetImpl;
 import org.apache.spark.sql.types.DecimalType;
 import scala.Function1;
+import scala.Tuple2;
 import scala.collection.Iterator;
 
 /**
- * Spark hands the objects of one typed step straight to the next. An encoder between them would give each decimal 18 places, so steps
- * whose objects have decimals become one function.
+ * Spark hands the objects of one typed step straight to the next, and only as many as that asks for. An encoder between them would give each
+ * decimal 18 places, and a batch would run ahead of a limit. So in those two cases the steps become one function.
  */
 public final class TypedSteps {
-    private record Step(Dataset<Object> source, Function1<Iterator<Object>, Iterator<Object>> function) {}
+    /** The engine leaves this column out of an object (expression/jvm.rs). */
+    private static final String KEY = "__firesteel_key";
+
+    private record Step(Dataset<Object> source, Function1<Iterator<Object>, Iterator<Object>> function) {
+        Step then(Function1<Iterator<Object>, Iterator<Object>> next) {
+            return new Step(source, function.andThen(next));
+        }
+
+        Dataset<Object> run(Encoder<Object> encoder) {
+            return source.mapPartitionsOriginal(function, encoder);
+        }
+    }
 
     private record Filter<T>(Function1<T, Object> condition) implements Function1<Iterator<T>, Iterator<T>>, Serializable {
         @Override
@@ -24,8 +44,33 @@ public final class TypedSteps {
         }
     }
 
-    /** By the Dataset that each has made. */
+    private record Take(int count) implements Function1<Iterator<Object>, Iterator<Object>>, Serializable {
+        @Override
+        public Iterator<Object> apply(Iterator<Object> objects) {
+            return objects.take(count);
+        }
+    }
+
+    private record WithKey(Function1<Object, Object> key) implements Function1<Iterator<Object>, Iterator<Object>>, Serializable {
+        @Override
+        public Iterator<Object> apply(Iterator<Object> objects) {
+            return objects.map(object -> new Tuple2<>(object, key.apply(object)));
+        }
+    }
+
+    private record Element(int index) implements Function1<Object, Object>, Serializable {
+        @Override
+        public Object apply(Object pair) {
+            return ((Tuple2<?, ?>) pair).productElement(index);
+        }
+    }
+
+    /** By the Dataset that each has made: all typed steps that lead up to it. */
     private static final Map<Dataset<?>, Step> STEPS = Collections.synchronizedMap(new WeakHashMap<>());
+
+    /** The objects with their keys, by the groups that {@link #groupByKey} has made of them. */
+    private static final Map<KeyValueGroupedDataset<?, ?>, KeyValueGroupedDataset<Object, Object>> PAIRS =
+            Collections.synchronizedMap(new WeakHashMap<>());
 
     private TypedSteps() {}
 
@@ -33,17 +78,64 @@ public final class TypedSteps {
     public static Dataset<Object> mapPartitions(
             Dataset<Object> self, Function1<Iterator<Object>, Iterator<Object>> function, Encoder<Object> encoder) {
         Step before = stepOf(self);
-        var step = before == null ? new Step(self, function) : new Step(before.source, before.function.andThen(function));
+        Step step = before == null ? new Step(self, function) : before.then(function);
 
-        Dataset<Object> result = step.source.mapPartitionsOriginal(step.function, encoder);
-        if (encoder.schema().existsRecursively(type -> type instanceof DecimalType)) {
-            STEPS.put(result, step);
-        }
+        Dataset<Object> result = makesDecimals(self) ? step.run(encoder) : self.mapPartitionsOriginal(function, encoder);
+        STEPS.put(result, step);
         return result;
     }
 
     public static Dataset<Object> filter(Dataset<Object> self, Function1<Object, Object> condition) {
-        return stepOf(self) == null ? self.filterOriginal(condition) : mapPartitions(self, new Filter<>(condition), self.encoder());
+        if (makesDecimals(self)) {
+            return mapPartitions(self, new Filter<>(condition), self.encoder());
+        }
+
+        Dataset<Object> result = self.filterOriginal(condition);
+        Step before = stepOf(self);
+        if (before != null) {
+            STEPS.put(result, before.then(new Filter<>(condition)));
+        }
+        return result;
+    }
+
+    public static Dataset<Object> limit(Dataset<Object> self, int count) {
+        return withRowsUpTo(self, count).limitOriginal(count);
+    }
+
+    /** The same first rows, for which no function is called further. */
+    static Dataset<Object> withRowsUpTo(Dataset<Object> rows, int count) {
+        Step step = stepOf(rows);
+        return step == null || count < 0 ? rows : step.then(new Take(count)).run(rows.encoder());
+    }
+
+    static boolean makesDecimals(Dataset<?> rows) {
+        return rows.encoder().schema().existsRecursively(type -> type instanceof DecimalType) && stepOf(rows) != null;
+    }
+
+    /** For rows that {@link #makesDecimals}: the last step computes the key, too. */
+    @SuppressWarnings("unchecked")
+    static KeyValueGroupedDataset<Object, Object> groupByKey(Dataset<Object> rows, Function1<Object, Object> key, Encoder<Object> encoder) {
+        var pair = (Encoder<Object>) (Encoder<?>) Encoders.tuple(rows.encoder(), encoder);
+        Column object = isStruct(rows.encoder()) ? col("_1.*") : col("_1").as("value");
+        Dataset<Object> pairs = stepOf(rows).then(new WithKey(key)).run(pair);
+        var keyed = pairs.select(object, col("_2").as(KEY));
+
+        Stream<Column> fields = Stream.of(encoder.schema().fieldNames()).map(name -> col(KEY).getField(name).as(name));
+        Column[] keys = isStruct(encoder) ? fields.toArray(Column[]::new) : new Column[] {col(KEY).as("value")};
+        var groups = keyed.groupBy(keys).as(encoder, rows.encoder());
+        PAIRS.put(groups, pairs.groupByKeyOriginal(new Element(1), encoder));
+        return groups;
+    }
+
+    /** The client would drop the column of the key before it aggregates. */
+    public static KeyValueGroupedDataset<Object, Object> mapValues(
+            KeyValueGroupedDatasetImpl<Object, Object, ?, ?> self, Function1<Object, Object> function, Encoder<Object> encoder) {
+        var pairs = PAIRS.get(self);
+        return pairs == null ? self.mapValuesOriginal(function, encoder) : pairs.mapValues(new Element(0).andThen(function), encoder);
+    }
+
+    private static boolean isStruct(Encoder<?> encoder) {
+        return AgnosticEncoders.agnosticEncoderFor(encoder).isStruct();
     }
 
     /** A cache holds encoded rows, also in Spark. */

@@ -76,6 +76,10 @@ final class Task implements Runnable {
 
                     channel.send(Channel.GROUP);
                     call.answerGroup();
+                    if (function.kind == Call.Kind.MapPartitions) {
+                        // Behind a limit, nobody reads what follows the last rows.
+                        sendUpdates(function, false);
+                    }
                     output.flush();
                 }
                 input.skipGroup();
@@ -83,12 +87,16 @@ final class Task implements Runnable {
             }
         }
 
-        byte[] updates = Accumulators.takeUpdates(function.accumulators);
+        sendUpdates(function, isRound);
+        channel.send(Channel.END);
+        channel.flush();
+    }
+
+    private void sendUpdates(UserFunction function, boolean partitionGoesOn) throws IOException {
+        byte[] updates = Accumulators.takeUpdates(function.accumulators, partitionGoesOn);
         if (updates.length > 0) {
             channel.send(Channel.UPDATES, updates);
         }
-        channel.send(Channel.END);
-        channel.flush();
     }
 
     /** The cause tells the scheduler whether another attempt may help. */

@@ -3,7 +3,7 @@
 use crate::channel::{self, Frames, Incoming};
 use crate::fork_server::{ForkServer, lock};
 use crate::pool::{Lease, Pool, RowStream, Worker};
-use crate::work::{Column, Flow, Work};
+use crate::work::{Column, Flow, Language, Work};
 use crate::{failure, rounds};
 use arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{Field, Schema, SchemaRef};
@@ -12,7 +12,7 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::metrics::BaselineMetrics;
 use datafusion::physical_plan::stream::{RecordBatchReceiverStreamBuilder, RecordBatchStreamAdapter};
-use firesteel_operators::AccumulatorUpdates;
+use firesteel_operators::{AccumulatorUpdates, PlansItself};
 use firesteel_sources::invalid_utf8;
 use firesteel_spark_functions::{conform, wire_type};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
@@ -192,7 +192,10 @@ impl Exchange {
         let mut frames = Frames::default();
         if worker.learns(self.function) {
             let evicted = worker.evict();
-            if self.work.flow == Flow::Batches && (!self.work.is_pure || self.work.keeps_state()) {
+            let is_counting = self.work.environment.language == Language::Jvm && self.work.has_accumulators();
+            if self.work.flow == Flow::Batches
+                && (!self.work.is_pure || self.work.keeps_state() || is_counting)
+            {
                 worker.reserve_for(&self.stream);
             }
 

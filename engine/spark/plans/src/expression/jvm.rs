@@ -10,6 +10,9 @@ use firesteel_spark_functions::{self as functions, Argument, Over, Typed};
 use firesteel_spark_tree::{DataType, Field, JvmCall, JvmFunction, PythonFunction};
 use std::sync::Arc;
 
+/// `TypedSteps.java` puts this column behind those of an object.
+const COMPUTED_KEY: &str = "__firesteel_key";
+
 impl Resolver<'_> {
     pub(super) fn jvm_call(
         &self,
@@ -85,6 +88,10 @@ impl Resolver<'_> {
     }
 
     fn object(&self, columns: &[Value], to: &DataType) -> Result<Typed> {
+        let columns = match columns {
+            [own @ .., key] if key.name() == COMPUTED_KEY => own,
+            columns => columns,
+        };
         let mismatch = |count: usize| {
             let message = format!(
                 "an encoder of {} takes {count} columns, and there are {}; select those that it needs",

@@ -31,6 +31,9 @@ public abstract class AccumulatorV2<IN, OUT> implements Serializable {
         return copy;
     }
 
+    /** In a function: the value goes to the driver, and a reset follows. Ours still count it in their {@code value}. */
+    public void noteSent() {}
+
     public final boolean isRegistered() {
         return registration != null;
     }

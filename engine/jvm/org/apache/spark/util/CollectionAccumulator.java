@@ -8,6 +8,7 @@ public class CollectionAccumulator<T> extends AccumulatorV2<T, List<T>> {
     private static final long serialVersionUID = 1;
 
     private final List<T> values = Collections.synchronizedList(new ArrayList<>());
+    private transient List<T> sent;
 
     @Override
     public boolean isZero() {
@@ -32,6 +33,12 @@ public class CollectionAccumulator<T> extends AccumulatorV2<T, List<T>> {
     }
 
     @Override
+    public void noteSent() {
+        sent = sent == null ? new ArrayList<>() : sent;
+        sent.addAll(values);
+    }
+
+    @Override
     public void add(T value) {
         values.add(value);
     }
@@ -43,6 +50,8 @@ public class CollectionAccumulator<T> extends AccumulatorV2<T, List<T>> {
 
     @Override
     public List<T> value() {
-        return Collections.unmodifiableList(new ArrayList<>(values));
+        var all = new ArrayList<T>(sent == null ? List.of() : sent);
+        all.addAll(values);
+        return Collections.unmodifiableList(all);
     }
 }

@@ -5,6 +5,8 @@ public class DoubleAccumulator extends AccumulatorV2<Double, Double> {
 
     private double sum;
     private long count;
+    private transient double sentSum;
+    private transient long sentCount;
 
     @Override
     public boolean isZero() {
@@ -22,6 +24,12 @@ public class DoubleAccumulator extends AccumulatorV2<Double, Double> {
     public void reset() {
         sum = 0;
         count = 0;
+    }
+
+    @Override
+    public void noteSent() {
+        sentSum += sum;
+        sentCount += count;
     }
 
     @Override
@@ -43,18 +51,18 @@ public class DoubleAccumulator extends AccumulatorV2<Double, Double> {
 
     @Override
     public Double value() {
-        return sum;
+        return sum();
     }
 
     public double sum() {
-        return sum;
+        return sentSum + sum;
     }
 
     public long count() {
-        return count;
+        return sentCount + count;
     }
 
     public double avg() {
-        return sum / count;
+        return sum() / count();
     }
 }

@@ -5,6 +5,8 @@ public class LongAccumulator extends AccumulatorV2<Long, Long> {
 
     private long sum;
     private long count;
+    private transient long sentSum;
+    private transient long sentCount;
 
     @Override
     public boolean isZero() {
@@ -22,6 +24,12 @@ public class LongAccumulator extends AccumulatorV2<Long, Long> {
     public void reset() {
         sum = 0;
         count = 0;
+    }
+
+    @Override
+    public void noteSent() {
+        sentSum += sum;
+        sentCount += count;
     }
 
     @Override
@@ -43,18 +51,18 @@ public class LongAccumulator extends AccumulatorV2<Long, Long> {
 
     @Override
     public Long value() {
-        return sum;
+        return sum();
     }
 
     public long sum() {
-        return sum;
+        return sentSum + sum;
     }
 
     public long count() {
-        return count;
+        return sentCount + count;
     }
 
     public double avg() {
-        return (double) sum / count;
+        return (double) sum() / count();
     }
 }
