@@ -58,11 +58,6 @@ impl DeltaLog {
         Ok(false)
     }
 
-    pub(crate) async fn is_commit_of_spark(&self, version: u64) -> bool {
-        let actions = self.commit(version).await.unwrap_or_default();
-        info_text(&actions, "engineInfo").is_some_and(|engine| engine.contains("Spark"))
-    }
-
     /// The time of each commit that the log still has. As in Spark it is that of the file, unless the table has in-commit timestamps,
     /// and each is later than the one before.
     pub async fn timestamps(&self, latest: &Snapshot) -> Result<BTreeMap<u64, i64>> {

@@ -352,8 +352,13 @@ impl LakeTable for DeltaTable {
         Ok(self.log.was_reset(self.snapshot.version, app_id, checked.map(i64::cast_unsigned)).await?)
     }
 
-    async fn has_unconditional_writer(&self) -> bool {
-        self.log.is_commit_of_spark(self.snapshot.version).await
+    async fn has_other_writer(&self) -> bool {
+        let actions = self.log.commit(self.snapshot.version).await.unwrap_or_default();
+        !info_text(&actions, "engineInfo").is_some_and(firesteel_lake::two_writers::is_ours)
+    }
+
+    fn is_unconditional(&self, commit: &SnapshotInfo) -> bool {
+        commit.writer.as_ref().is_some_and(|engine| engine.contains("Spark"))
     }
 
     fn next_snapshot_id(&self, _: uuid::Uuid) -> i64 {

@@ -479,9 +479,15 @@ impl LakeTable for IcebergTable {
         Ok(true)
     }
 
-    async fn has_unconditional_writer(&self) -> bool {
-        let is_sparks = |snapshot: &Snapshot| snapshot.summary.contains_key("spark.app.id");
-        matches!(self.operations, TableOperations::Hadoop { .. }) && self.current().is_some_and(is_sparks)
+    async fn has_other_writer(&self) -> bool {
+        let is_ours = |snapshot: &Snapshot| {
+            snapshot.info().writer.as_deref().is_some_and(firesteel_lake::two_writers::is_ours)
+        };
+        matches!(self.operations, TableOperations::Hadoop { .. }) && !self.current().is_some_and(is_ours)
+    }
+
+    fn is_unconditional(&self, commit: &SnapshotInfo) -> bool {
+        commit.summary.contains_key("spark.app.id")
     }
 
     fn next_snapshot_id(&self, commit_id: uuid::Uuid) -> i64 {

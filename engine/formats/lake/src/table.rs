@@ -197,10 +197,14 @@ pub trait LakeTable: Any + Debug + Send + Sync {
         Ok(false)
     }
 
-    /// Whether the newest commit is of an engine that takes a version without a conditional put on S3, and no catalog orders the
-    /// commits.
-    async fn has_unconditional_writer(&self) -> bool {
+    /// Whether the newest commit is another engine's, and no catalog orders the commits.
+    async fn has_other_writer(&self) -> bool {
         false
+    }
+
+    /// Whether this commit is of an engine that takes a version without a conditional put on S3.
+    fn is_unconditional(&self, _commit: &SnapshotInfo) -> bool {
+        true
     }
 
     /// The id of the snapshot that this commit would add.

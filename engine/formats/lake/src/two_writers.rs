@@ -18,19 +18,21 @@ pub enum Writers {
     Unknown,
 }
 
-/// `history` starts with a commit of Spark's. A writer that has not committed for a day counts as stopped.
-pub fn writers(history: &[SnapshotInfo], now_ms: i64) -> Writers {
-    if history.first().is_none_or(|newest| newest.timestamp_ms < now_ms - DAY_MS) {
-        return Writers::One;
-    }
+pub fn is_ours(writer: &str) -> bool {
+    writer.to_lowercase().starts_with("firesteel")
+}
 
+/// `history` begins with the newest commit. Spark counts as stopped after a day without one, and Firesteel after a week.
+pub fn writers(history: &[SnapshotInfo], is_unsafe: impl Fn(&SnapshotInfo) -> bool, now_ms: i64) -> Writers {
+    let mut has_unsafe = false;
     for commit in history {
-        if commit.timestamp_ms < now_ms - 7 * DAY_MS {
+        if commit.timestamp_ms < now_ms - if has_unsafe { 7 * DAY_MS } else { DAY_MS } {
             return Writers::One;
         }
-        if commit.writer.as_ref().is_some_and(|writer| writer.to_lowercase().starts_with("firesteel")) {
-            return Writers::Both;
+        if commit.writer.as_deref().is_some_and(is_ours) {
+            return if has_unsafe { Writers::Both } else { Writers::One };
         }
+        has_unsafe |= is_unsafe(commit);
     }
     Writers::Unknown
 }
@@ -41,13 +43,13 @@ pub async fn check_one_writer(table: &dyn LakeTable) -> Result<()> {
     };
     let accepted = table.definition().property(ACCEPTED);
     let is_accepted = accepted.is_some_and(|id| id.eq_ignore_ascii_case("any") || id == newest.to_string());
-    if is_accepted || !table.has_unconditional_writer().await {
+    if is_accepted || !table.has_other_writer().await {
         return Ok(());
     }
 
     for limit in [8, 64, 1000] {
         let history = table.history(limit).await?;
-        match writers(&history, now_ms()) {
+        match writers(&history, |commit| table.is_unconditional(commit), now_ms()) {
             Writers::Unknown if history.len() == limit => {}
             Writers::Unknown | Writers::One => break,
             Writers::Both => {

@@ -513,9 +513,10 @@ impl LakeTable for PaimonTable {
         Ok(self.newest_with(checked.unwrap_or(0), decides).await?.is_some_and(|snapshot| replaces(&snapshot)))
     }
 
-    async fn has_unconditional_writer(&self) -> bool {
-        let is_ours = |writer: &String| writer.starts_with("firesteel-");
-        self.snapshot.as_ref().is_some_and(|snapshot| !snapshot.writer_version.as_ref().is_some_and(is_ours))
+    async fn has_other_writer(&self) -> bool {
+        self.snapshot.as_ref().is_some_and(|snapshot| {
+            !snapshot.writer_version.as_deref().is_some_and(firesteel_lake::two_writers::is_ours)
+        })
     }
 
     fn next_snapshot_id(&self, _: uuid::Uuid) -> i64 {
