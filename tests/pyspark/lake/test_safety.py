@@ -426,3 +426,20 @@ def test_paimons_write_id_outlasts_an_expiry_by_another_engine(tmp_path):
     record.rename(f"{record}.pending")
     with pytest.raises(PySparkException, match="LAKE_WRITE_IN_DOUBT"):
         write(txnAppId="job", txnVersion=1)
+
+
+def test_paimons_own_expiry_decides_an_interrupted_write(tmp_path):
+    spark, path = first_session.newSession(), tmp_path / "t"
+    retention = "'snapshot.num-retained.min' = '1', 'snapshot.num-retained.max' = '2'"
+    spark.sql(f"CREATE TABLE brief (id BIGINT) USING paimon LOCATION '{path}' TBLPROPERTIES ({retention})")
+
+    def write(**options):
+        spark.range(1).write.save(str(path), "paimon", "append", **options)
+        return spark.read.load(str(path), "paimon").count()
+
+    write(txnAppId="job", txnVersion=1)
+    (folder,) = path.glob("_firesteel/writes/*")
+    # The version 2 was killed before its commit, and another write takes that snapshot.
+    (folder / "2@2.pending").touch()
+    assert [write(), write(), write()] == [2, 3, 4]
+    assert [write(txnAppId="job", txnVersion=version) for version in (1, 2, 2)] == [4, 5, 5]

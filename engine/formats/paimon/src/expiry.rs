@@ -5,7 +5,7 @@ use crate::manifest;
 use crate::snapshot::Snapshot;
 use crate::table::PaimonTable;
 use crate::tags::Tag;
-use crate::write_ids::keep_write_version;
+use crate::write_ids::{forget_attempts, keep_write_version};
 use firesteel_lake::avro::Value;
 use firesteel_lake::error::{DAMAGED, damaged, invalid};
 use firesteel_lake::{Definition, LakeTable, Result, now_ms};
@@ -141,6 +141,7 @@ pub async fn expire(table: &PaimonTable, definition: &Definition) -> Result<()> 
     for (app_id, version) in write_versions {
         keep_write_version(table, app_id, version).await?;
     }
+    forget_attempts(table, &ids[..expired.len()]).await?;
     for id in &ids[..expired.len()] {
         table.io().delete(vec![directory.numbered("snapshot", *id)]).await?;
     }

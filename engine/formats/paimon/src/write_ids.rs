@@ -4,17 +4,17 @@
 //! one's place. `VERSION` is of a snapshot that we have expired, `VERSION@SNAPSHOT` is of a commit, and
 //! `VERSION@SNAPSHOT.pending` is of an attempt.
 
-use crate::expiry::is_configured;
 use crate::table::PaimonTable;
 use firesteel_lake::{LakeTable, Result};
 use firesteel_types::Condition;
 
+const ROOT: &str = "_firesteel/writes";
 const PENDING: &str = ".pending";
 
 fn folder(table: &PaimonTable, app_id: &str) -> String {
     // A file's name has at most 255 bytes.
     let names = Vec::from_iter(app_id.as_bytes().chunks(100).map(firesteel_common::hex));
-    format!("{}/_firesteel/writes/{}.versions", table.location(), names.join("/"))
+    format!("{}/{ROOT}/{}.versions", table.location(), names.join("/"))
 }
 
 /// The version of a file, and the snapshot if it has one.
@@ -60,6 +60,19 @@ pub async fn keep_write_version(table: &PaimonTable, app_id: &str, version: i64)
     delete_older(table, &folder, |older, _| older < version).await
 }
 
+/// Before we expire these snapshots, whose versions are kept: no attempt at one of them is in doubt any more.
+pub async fn forget_attempts(table: &PaimonTable, snapshots: &[i64]) -> Result<()> {
+    let root = format!("{}/{ROOT}", table.location());
+    let is_decided = |file: &&str| {
+        let attempt = file.rsplit_once('/').and_then(|(_, name)| parse(name.strip_suffix(PENDING)?)?.1);
+        attempt.is_some_and(|snapshot| snapshots.contains(&snapshot))
+    };
+
+    let files = table.io().list(&root).await?;
+    let below = files.iter().filter_map(|file| Some(file.location.as_ref().rsplit_once(ROOT)?.1));
+    table.io().delete(below.filter(is_decided).map(|file| format!("{root}{file}")).collect()).await
+}
+
 async fn delete_older(table: &PaimonTable, folder: &str, is_older: impl Fn(i64, &str) -> bool) -> Result<()> {
     let names = table.io().children(folder).await?;
     let older = names.iter().filter(|name| parse(name).is_some_and(|(version, _)| is_older(version, name)));
@@ -80,10 +93,7 @@ impl PendingWrite {
         snapshot: i64,
     ) -> Result<Self> {
         let (folder, name) = (folder(table, app_id), format!("{version}@{snapshot}"));
-        // Our own expiry keeps the version of an interrupted commit, too.
-        if !is_configured(table.definition()) {
-            table.io().create(&format!("{folder}/{name}{PENDING}"), Vec::new()).await?;
-        }
+        table.io().create(&format!("{folder}/{name}{PENDING}"), Vec::new()).await?;
         Ok(Self { folder, version: *version, name })
     }
 
