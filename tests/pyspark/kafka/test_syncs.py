@@ -270,6 +270,38 @@ def test_older_table_that_was_changed_since(name):
     assert "older than its checkpoint" in until(name, "failed")["problem"]
 
 
+def test_existing_table_whose_commits_others_let_expire(name):
+    log, backup = Path(home, name, "_delta_log"), Path(home, f"{name}-backup")
+    checkpoints = "TBLPROPERTIES ('delta.checkpointInterval' = '1')"
+    spark.sql(f"CREATE TABLE db.{name} (n BIGINT) USING delta LOCATION '{log.parent}' {checkpoints}")
+
+    def change_and_start():
+        for _ in range(3):
+            spark.sql(f"INSERT INTO db.{name} (n) VALUES (0)")
+        for file in sorted(log.glob("0*.json"))[:-1]:
+            for part in log.glob(f"{file.stem}.*"):
+                part.unlink()
+        submit("sync", "start", name)
+
+    send(name, {"n": 1})
+    start(name, into=f"EXISTING db.{name}")
+    until(name, messages=1)
+    submit("sync", "stop", name)
+    shutil.copytree(log, backup)
+
+    change_and_start()
+    send(name, {"n": 2})
+    until(name, messages=1)
+    submit("sync", "stop", name)
+
+    shutil.rmtree(log)
+    backup.rename(log)
+    spark.sql(f"INSERT INTO db.{name} (n) VALUES (0)")
+    spark.sql(f"INSERT INTO db.{name} (n) VALUES (0)")
+    change_and_start()
+    assert "older than its checkpoint" in until(name, "failed")["problem"]
+
+
 def test_older_table(name):
     sync = BackedUpSync(name, "delta")
     sync.restore("_delta_log")

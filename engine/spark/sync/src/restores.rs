@@ -13,16 +13,26 @@ use firesteel_spark_session::errors::invalid_stream;
 use firesteel_spark_tree::Condition;
 
 /// The file with the table's sequence number after the last batch, the task's `copies` then, and the id and
-/// the time of the table's newest commit.
+/// the time of the table's newest commit. The `txnAppId` and the last `txnVersion` follow, if it appends to an existing table.
 const SEQUENCE_NUMBER: &str = "sequence-number";
 
-pub fn record(cx: &StatementContext<'_>, table: &TableColumns, copies: u32) -> Result<(), Condition> {
+pub fn record(
+    cx: &StatementContext<'_>,
+    table: &TableColumns,
+    copies: u32,
+    app_id: Option<&str>,
+) -> Result<(), Condition> {
     let Some(lake) = LakeSink::table(&fresh(cx), &table.table.name)? else { return Ok(()) };
     let mut text = format!("{} {copies}", lake.sequence_number());
     if let Some(id) = lake.snapshot_id()
         && let Some(time) = cx.wait(lake.commit_time(id))?
     {
         text += &format!(" {id} {time}");
+        if let Some(app_id) = app_id.filter(|_| table.sync.into_existing)
+            && let Some(version) = cx.wait(lake.write_version(app_id))??
+        {
+            text += &format!(" write:{app_id} {version}");
+        }
     }
     table.directory.overwrite(SEQUENCE_NUMBER, text.into_bytes())
 }
@@ -39,9 +49,11 @@ fn behind(cx: &StatementContext<'_>, table: &TableColumns, is_start: bool) -> Re
         || match numbers[..] {
             [_, _, id, time] if is_start => match cx.wait(lake.commit_time(id))? {
                 Some(found) => found != time,
-                // The other writers of an existing table let its commits expire.
-                None if table.sync.into_existing => {
-                    cx.wait(lake.history(usize::MAX))??.last().is_none_or(|oldest| oldest.timestamp_ms < time)
+                // The other writers of an existing table let its commits expire, and a write id outlasts that.
+                None if let Some((app_id, version)) =
+                    text.split_once(" write:").and_then(|(_, own)| own.rsplit_once(' ')) =>
+                {
+                    cx.wait(lake.write_version(app_id))?? < version.parse().ok()
                 }
                 None => true,
             },
@@ -75,7 +87,7 @@ pub fn check_at_start(
         }
 
         instance::renew(table)?;
-        record(cx, table, task.copies)?;
+        record(cx, table, task.copies, None)?;
     }
     Ok(())
 }

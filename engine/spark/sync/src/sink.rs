@@ -199,7 +199,8 @@ impl TableSink {
         self.write(cx, id, &survey)?;
         self.note_truncation(&survey)?;
         self.upkeep.after_batch(cx, &self.columns.table);
-        restores::record(cx, &self.columns, self.copies)?;
+        let appends = self.columns.sync.format == MessageFormat::Json && !self.columns.is_of_database;
+        restores::record(cx, &self.columns, self.copies, appends.then(|| self.rows.app_id()))?;
         Ok(InputCounts { rows, ..survey.counts })
     }
 

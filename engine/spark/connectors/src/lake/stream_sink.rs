@@ -121,6 +121,11 @@ impl LakeSink {
         }
     }
 
+    /// The `txnAppId` of its writes.
+    pub fn app_id(&self) -> &str {
+        &self.options["txnappid"]
+    }
+
     pub fn table(
         cx: &StatementContext<'_>,
         name: &[String],
