@@ -155,15 +155,31 @@ impl ShadowDirectory {
 
     /// Whether the runs have written, replaced or deleted a file at this path of a disk, or below it.
     pub fn has_changed_on_disk(&self, path: &Path) -> bool {
-        fn has_files(path: &Path) -> bool {
-            match fs::symlink_metadata(path) {
-                Ok(found) if found.is_dir() => {
-                    fs::read_dir(path).into_iter().flatten().flatten().any(|entry| has_files(&entry.path()))
+        self.changed_on_disk(path).next().is_some()
+    }
+
+    /// The real paths of those files.
+    pub fn changed_on_disk(&self, path: &Path) -> impl Iterator<Item = PathBuf> {
+        let (disk, mut open) = (self.disk(), vec![Path::new("/").join(path)]);
+        std::iter::from_fn(move || {
+            loop {
+                let real = open.pop()?;
+                let own = disk.join(real.strip_prefix("/").unwrap_or(&real));
+                match fs::symlink_metadata(&own) {
+                    Ok(found) if found.is_dir() => {
+                        open.extend(
+                            fs::read_dir(own)
+                                .into_iter()
+                                .flatten()
+                                .flatten()
+                                .map(|entry| real.join(entry.file_name())),
+                        );
+                    }
+                    Ok(_) => return Some(real),
+                    Err(_) => {}
                 }
-                found => found.is_ok(),
             }
-        }
-        has_files(&self.disk().join(path.strip_prefix("/").unwrap_or(path)))
+        })
     }
 
     pub fn events(&self) -> Result<Vec<Event>, ShadowError> {

@@ -164,6 +164,13 @@ impl Shadow {
         self.note_once(identity, &event)
     }
 
+    /// What the runs have changed on this machine's disks, and a cluster's executors would find unchanged. Caches do not count.
+    pub fn unseen_by_executors(&self) -> Vec<std::path::PathBuf> {
+        let is_cache = |path: &Path| path.iter().any(|name| name == ".cache" || name == "__pycache__");
+        let changed = self.directory.changed_on_disk(Path::new("/")).filter(|path| !is_cache(path));
+        if self.role == Role::Driver { changed.collect() } else { Vec::new() }
+    }
+
     fn is_on_disk_of_cluster(&self, location: &str) -> bool {
         self.role == Role::Driver && location.starts_with('/')
     }

@@ -43,6 +43,31 @@ def test_tables_on_a_disk_are_refused_if_the_shadow_would_change_them(team):
     assert f"a write to {team.work}/table" in refusals
 
 
+def test_a_function_does_not_read_the_real_file_behind_a_changed_one(team):
+    for name in ("kept.txt", "rate.txt", "sent.txt"):
+        (team.work / name).write_text("real")
+    team.shadow(f"""
+        from pyspark import SparkFiles
+
+        def read(function, name):
+            return spark.range(1).select(F.udf(function)(F.lit(name))).first()[0]
+
+        for name in ("rate.txt", "sent.txt"):
+            open(name, "w").close()
+        spark.sparkContext.addFile("sent.txt")
+        assert read(lambda name: open(name).read(), "{team.work}/kept.txt") == "real"
+        assert read(lambda _: open(SparkFiles.get("sent.txt")).read(), "") == ""
+
+        for function in (lambda name: open(name).read(), lambda _: str(os.stat("rate.txt"))):
+            try:
+                read(function, "{team.work}/rate.txt")
+            except Exception as error:
+                assert "the workers do not see" in str(error), error
+            else:
+                raise SystemExit("it has read the real file")
+        """)
+
+
 def test_a_pipeline_of_many_tasks_is_compared_on_the_cluster(team, tmp_path):
     root = f"s3a://tables/{tmp_path.name}"
     first = f"""
