@@ -31,12 +31,10 @@ pub fn write_rows(batch: &RecordBatch, out: &mut Vec<u8>) -> Result<(), ArrowErr
         Ok((cells, column.logical_nulls()))
     });
     let mut columns = columns.collect::<Result<Vec<_>, ArrowError>>()?;
-    let alone = columns.len() == 1;
     let (mut text, mut nested) = (String::new(), Vec::new());
     for row in 0..batch.num_rows() {
         for (n, (cells, nulls)) in columns.iter_mut().enumerate() {
-            // An empty line would be no row to most readers.
-            if !alone && nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {
+            if nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {
                 separate(n, out);
                 continue;
             }
@@ -46,12 +44,11 @@ pub fn write_rows(batch: &RecordBatch, out: &mut Vec<u8>) -> Result<(), ArrowErr
                     let written = values.value(row).write(&mut text);
                     written.map_err(|e| ArrowError::CsvError(format!("row {}: {e}", row + 1)))?;
                 }
-                Cells::Nested(values) if !values.is_null(row) => {
+                Cells::Nested(values) => {
                     nested.clear();
                     values.encode(row, &mut nested);
                     text.push_str(&String::from_utf8_lossy(&nested));
                 }
-                Cells::Nested(_) => {}
             }
             push(n, &text, out);
         }
