@@ -143,7 +143,14 @@ class JavaColumn(Delegate):
             known.update(sql=string_literal(parts["_value"]))
         return getters(f"{PACKAGE}.catalyst.expressions.Expression", **known)
 
-    node = named = expr
+    named = expr
+
+    def node(self) -> JavaObject:
+        """The node of an alias has a list of names."""
+        if not (names := vars(self._column._expr).get("_alias")):
+            return self.expr()
+        sequence = getters("scala.collection.immutable.Seq", head=names[0], last=names[-1], size=len(names))
+        return getters(f"{PACKAGE}.internal.Alias", toString=self.toString(), name=sequence)
 
 
 class Dataset(Delegate):
