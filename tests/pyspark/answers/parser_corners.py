@@ -25,7 +25,12 @@ spark.conf.set("spark.sql.legacy.timeParserPolicy", "LEGACY")
 skipped_and_repeated = ("2024-03-10 02:30", "2024-11-03 01:30", "1582-10-07 12:00", "1500-02-29 12:00")
 show("bigint(try_to_timestamp(v, 'yyyy-MM-dd HH:mm'))", *skipped_and_repeated)
 show("bigint(from_csv(v, 'a TIMESTAMP', map('timestampFormat', 'yyyy-MM-dd HH:mm')).a)", *skipped_and_repeated)
-show("try_to_timestamp(v, 'yyyy-MM-dd HH:mm z')", "2020-09-06 09:24 IST", "1850-01-01 00:00 +0500", "2020-01-01 0:0 -1400")
+show(
+    "try_to_timestamp(v, 'yyyy-MM-dd HH:mm z')",
+    "2020-09-06 09:24 IST",
+    "1850-01-01 00:00 +0500",
+    "2020-01-01 0:0 -1400",
+)
 show("try_to_timestamp(v, 'MMMM d, yyyy')", " March 9, 2023", "March  9, 2023")
 show("from_csv(v, 'a TIMESTAMP', map('timestampFormat', 'M/d/yy'))", "6/23/0", "13/1/20")
 spark.conf.unset("spark.sql.legacy.timeParserPolicy")
@@ -39,7 +44,7 @@ record = "from_xml(v, 'a INT, b INT, c STRUCT<x: INT>, d INT')"
 show(record, "<r><a>1</a><b>x\x01</b></r>", "<r><c><x>1</x></><d>2</d></r>", "<r><a>1</a><b><😀</b></r>")
 
 with tempfile.TemporaryDirectory() as directory:
-    for kind, content in [("csv", b"1,a\r\n2,b\nc\r\nx,\"d\r\n"), ("json", b'\xef\xbb\xbf{"n": "x"}')]:
+    for kind, content in [("csv", b'1,a\r\n2,b\nc\r\nx,"d\r\n'), ("json", b'\xef\xbb\xbf{"n": "x"}')]:
         Path(directory, kind).write_bytes(content)
         rows = spark.read.load(f"{directory}/{kind}", kind, "n INT, s STRING, _corrupt_record STRING", multiLine=True)
         print(kind, ascii([tuple(row) for row in rows.collect()]))
