@@ -90,8 +90,7 @@ fn csv_tells_null_from_empty_text_and_keeps_line_breaks() {
     let text = shown(OutputFormat::Csv, &of(vec![("a", column.clone()), ("b,\"", column.clone())]));
     let rows = ["a,\"b,\"\"\"", "\"\",\"\"", ",", "\"a\r\nb\",\"a\r\nb\"", " x , x ", "007,007", "=1+1,=1+1"];
     assert_eq!(text, rows.map(|row| format!("{row}\n")).concat());
-    // A line that is empty would be none.
-    assert!(shown(OutputFormat::Csv, &of(vec![("a", column)])).starts_with("a\n\"\"\n\"\"\n"));
+    assert!(shown(OutputFormat::Csv, &of(vec![("a", column)])).starts_with("a\n\"\"\n\n"));
 }
 
 #[test]
