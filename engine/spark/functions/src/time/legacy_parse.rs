@@ -207,6 +207,8 @@ impl Pattern {
         let end = sign + field[sign..].bytes().take_while(u8::is_ascii_digit).count();
         let value =
             i64::from(field[..end].parse::<i32>().ok().filter(|value| value.unsigned_abs() < 1 << 30)?);
+        // The lenient parser knows no week year.
+        let letter = if self.is_lenient && letter == 'Y' { 'y' } else { letter };
         let within = |most: i64| (self.is_lenient || (1..=most).contains(&value)).then_some(value);
         fields.values.push(match letter {
             'y' | 'Y' if count <= 2 && if self.is_lenient { value < 100 } else { end == 2 && sign == 0 } => {

@@ -64,8 +64,10 @@ struct ZoneNames {
     /// Short standard, short summer, long standard, long summer.
     of_zone: HashMap<&'static str, Vec<&'static str>>,
     names: Vec<&'static str>,
-    /// For each of `names`: its zone, and whether it names summer time.
-    meanings: Vec<(&'static str, bool)>,
+    /// For each of `names`: its zone.
+    meanings: Vec<&'static str>,
+    /// The same for the legacy parsers, which take the first zone that has it; and whether it names summer time.
+    legacy_meanings: Vec<(&'static str, bool)>,
 }
 
 static ZONES: LazyLock<ZoneNames> = LazyLock::new(|| {
@@ -74,9 +76,10 @@ static ZONES: LazyLock<ZoneNames> = LazyLock::new(|| {
         let (names, mut parsed_as) = (row[0].split('|').collect::<Vec<_>>(), "");
         for (at, (name, zone)) in names.iter().zip(row[1].split('|')).enumerate() {
             parsed_as = if zone.is_empty() { parsed_as } else { zone };
-            if !all.names.contains(name) {
+            if !name.is_empty() && !all.names.contains(name) {
                 all.names.push(name);
-                all.meanings.push((parsed_as, at % 2 == 1));
+                all.meanings.push(parsed_as);
+                all.legacy_meanings.push((row[2].split(' ').next().unwrap_or_default(), at % 2 == 1));
             }
         }
         all.of_zone.extend(row[2].split(' ').map(|zone| (zone, names.clone())));
@@ -86,7 +89,12 @@ static ZONES: LazyLock<ZoneNames> = LazyLock::new(|| {
 
 /// `PDT` or `Pacific Daylight Time`, if the zone with this id has names.
 pub(super) fn zone_name(id: &str, is_long: bool, is_summer: bool) -> Option<&'static str> {
-    ZONES.of_zone.get(id)?.get(2 * usize::from(is_long) + usize::from(is_summer)).copied()
+    ZONES
+        .of_zone
+        .get(id)?
+        .get(2 * usize::from(is_long) + usize::from(is_summer))
+        .copied()
+        .filter(|name| !name.is_empty())
 }
 
 /// The region with this id, in any case.
@@ -103,18 +111,20 @@ pub(super) fn strip_generic_zone_name(text: &str) -> Option<(Zone, &str)> {
     Some((Zone::find(ZONES[index / 2])?, rest))
 }
 
-/// As [`strip_zone_name`], for the legacy parsers. They take `IST` for Israel's, unless the session's zone has that name.
-pub(super) fn strip_legacy_zone_name<'a>(text: &'a str, session: &Zone) -> Option<(Zone, bool, &'a str)> {
-    let of_zone = |zone: Zone| {
-        let (index, rest) = strip_name(text, ZONES.of_zone.get(zone.id("").as_str())?)?;
-        Some((zone, index % 2 == 1, rest))
-    };
-    of_zone(*session).or_else(|| of_zone(Zone::find("Asia/Jerusalem")?)).or_else(|| strip_zone_name(text))
+/// The zone whose name a text begins with, and the rest of the text.
+pub(super) fn strip_zone_name(text: &str) -> Option<(Zone, &str)> {
+    let (index, rest) = strip_name(text, &ZONES.names)?;
+    Some((Zone::find(ZONES.meanings[index])?, rest))
 }
 
-/// The zone whose name a text begins with, whether that is the name of its summer time, and the rest of the text.
-pub(super) fn strip_zone_name(text: &str) -> Option<(Zone, bool, &str)> {
+/// The same for the legacy parsers, and whether it is the name of summer time. The session's zone has the first claim to a name.
+pub(super) fn strip_legacy_zone_name<'a>(text: &'a str, session: &Zone) -> Option<(Zone, bool, &'a str)> {
     let (index, rest) = strip_name(text, &ZONES.names)?;
-    let (zone, is_summer) = ZONES.meanings[index];
+    let own = ZONES.of_zone.get(session.id("").as_str());
+    if let Some(at) = own.and_then(|own| own.iter().position(|name| *name == ZONES.names[index])) {
+        return Some((*session, at % 2 == 1, rest));
+    }
+
+    let (zone, is_summer) = ZONES.legacy_meanings[index];
     Some((Zone::find(zone)?, is_summer, rest))
 }

@@ -260,11 +260,10 @@ fn read_zone(letter: char, count: usize, text: &str) -> Option<(Zone, &str)> {
             let (id, rest) = text.split_at(end.unwrap_or(text.len()));
             let by_id =
                 (id.len() > 3 || letter == 'V').then(|| region(id)).flatten().map(|zone| (zone, rest));
-            let by_name = || strip_zone_name(text).map(|(zone, _, rest)| (zone, rest));
             let has_style =
                 |(_, rest): &(Zone, &str)| text[..text.len() - rest.len()].contains(' ') == (count == 4);
             by_id.or_else(|| {
-                by_name()
+                strip_zone_name(text)
                     .or_else(|| strip_generic_zone_name(text))
                     .filter(|found| letter == 'z' && has_style(found))
             })
