@@ -21,7 +21,12 @@ show("try_to_timestamp(v, 'yyyy-MM-dd HH:mm z')", "2024-07-07 01:09 PT", "2024-0
 show("try_to_timestamp(v, 'yyyy-MM-dd HH:mm O')", *(f"2024-04-07 01:09 GMT{own}" for own in ("", "0", "+5:30", "-19")))
 show("from_csv(v, 'a DATE', map('dateFormat', 'yyyy-MM HH:mmXXX'))", "2023-01 00:05+19:00")
 
+names = [f"2024-07-02 10:00 {name}" for name in ("BST", "ACST", "SGT", "UTC", "AEDT", "EDT", "MSK")]
+show("try_to_timestamp(v, 'yyyy-MM-dd HH:mm z')", *names)
+
 spark.conf.set("spark.sql.legacy.timeParserPolicy", "LEGACY")
+show("try_to_timestamp(v, 'yyyy-MM-dd HH:mm z')", *names)
+show("from_csv(v, 'a DATE', map('dateFormat', 'MM/dd/YYYY'))", "07/15/2024")
 skipped_and_repeated = ("2024-03-10 02:30", "2024-11-03 01:30", "1582-10-07 12:00", "1500-02-29 12:00")
 show("bigint(try_to_timestamp(v, 'yyyy-MM-dd HH:mm'))", *skipped_and_repeated)
 show("bigint(from_csv(v, 'a TIMESTAMP', map('timestampFormat', 'yyyy-MM-dd HH:mm')).a)", *skipped_and_repeated)
@@ -48,5 +53,8 @@ with tempfile.TemporaryDirectory() as directory:
         Path(directory, kind).write_bytes(content)
         rows = spark.read.load(f"{directory}/{kind}", kind, "n INT, s STRING, _corrupt_record STRING", multiLine=True)
         print(kind, ascii([tuple(row) for row in rows.collect()]))
+
+    Path(directory, "json").write_text('{"a": 1.5}\n{"b": NaN}')
+    print(spark.read.json(f"{directory}/json", prefersDecimal=True).schema.simpleString())
 
 print(spark.createDataFrame(pd.DataFrame({"a": [[None, 1.5], 7e30, True]}), "a STRING").collect())

@@ -243,7 +243,10 @@ impl SchemaInference {
 
         let text =
             record.unwrap_or_else(|bytes| bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid()));
-        let is_json = self.tape.read(text.as_bytes(), 0, grammar).is_some();
+        // No decimal is NaN, so Spark counts such a record as malformed.
+        let wants_decimals = self.values.rules.prefers_decimal && !self.values.rules.primitives_as_text;
+        let is_json = self.tape.read(text.as_bytes(), 0, grammar).is_some()
+            && !(wants_decimals && self.tape.nodes.iter().any(|node| node.kind == Kind::NotNumber));
         let InferredSchema { columns, malformed, repeated, typeless } = &mut self.seen;
         let mut record = Record { text, tape: &self.tape, values: &self.values, repeated, typeless };
         let mut rows = Guess::Null;

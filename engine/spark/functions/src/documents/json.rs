@@ -109,6 +109,12 @@ pub(crate) fn schema_of_json(call: &Call<'_>) -> Result<ArrayRef> {
         Ok(match json {
             Json::Text(text) => values.text_type(text),
             _ if values.rules.primitives_as_text => Spark::String,
+            Json::Number(word) if values.rules.prefers_decimal && word.contains(['N', 'I']) => {
+                let message = format!("{word} is no decimal; leave out prefersDecimal");
+                return Err(
+                    runtime("MALFORMED_RECORD_IN_PARSING.WITHOUT_SUGGESTION", "22023", message).into()
+                );
+            }
             Json::Number(digits) => values.number_type(digits).ok_or_else(|| negative_scale(digits))?,
             _ => Spark::Boolean,
         })

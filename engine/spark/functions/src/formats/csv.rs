@@ -270,6 +270,19 @@ impl Quoted<'_> {
             if is_closed && self.dialect.ends_value(text, at, self.breaks) {
                 return at;
             }
+            if is_closed && byte == self.dialect.separator[0] && self.dialect.has_long_separator() {
+                // The first part of a separator goes into the value before the quote does.
+                let same =
+                    text[at..].iter().zip(&self.dialect.separator).take_while(|(one, other)| one == other);
+                let next = at + same.count();
+                self.value.extend_from_slice(&text[at..next]);
+                if text.get(next).is_some_and(|byte| *byte != quote) && !self.dialect.stops_at_closing_quote {
+                    self.value.push(quote);
+                    return self.unquoted(next, next + 1, begun);
+                }
+                at = next;
+                continue;
+            }
             if is_closed && self.dialect.stops_at_closing_quote && byte != quote && Some(byte) != escape {
                 let is_blank =
                     |at: &usize| is_space(text[*at]) && !self.dialect.ends_value(text, *at, self.breaks);
