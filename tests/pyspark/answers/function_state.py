@@ -106,6 +106,20 @@ for name, frame in kept.items():
     counted = frame.select(F.spark_partition_id().alias("p"), F.udf(in_list(), "long")("id").alias("n"))
     print(name, tuple(counted.agg(F.count_distinct("p", "n"), F.max("n"), F.max("p")).first()))
 
+
+def is_sorted(frames):
+    ids = pd.concat([pd.DataFrame({"id": []}), *frames]).id
+    yield pd.DataFrame({"n": [len(ids)], "is_sorted": [ids.is_monotonic_decreasing]})
+
+
+first, second = (rows.where("id < 60").repartition(count, "id").sortWithinPartitions(F.desc("id")) for count in (3, 2))
+print(
+    "sorted union",
+    sorted(map(tuple, first.union(second).mapInPandas(is_sorted, "n long, is_sorted boolean").collect())),
+)
+joined = first.join(F.broadcast(spark.range(50)), "id")
+print("sorted join", sorted(row.n for row in joined.mapInPandas(is_sorted, "n long, is_sorted boolean").collect()))
+
 for make in (in_namespace, in_class, in_base_class, in_heap):
     print(
         make.__name__,

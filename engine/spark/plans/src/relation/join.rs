@@ -63,12 +63,15 @@ impl Resolver<'_> {
         let stays_in_one_partition =
             !lateral && self.outer.is_empty() && self.streams_one_partition(&left, &right, kind);
         let side = if kind == JoinKind::Right { &mut right } else { &mut left };
+        let was_sorted_within = side.is_sorted_within;
         let order = if streamed { std::mem::take(&mut side.order) } else { Vec::new() };
         let mut rows =
             self.joined(with_hint(left, left_hint)?, with_hint(right, right_hint)?, kind, condition)?;
         let side = if kind == JoinKind::Right { Side::Right } else { Side::Left };
         if !order.is_empty() && rows.join_keeps_order_of(side, &self.session.conf) {
+            let layout = rows.layout.take().filter(|_| was_sorted_within);
             rows.order_by(order);
+            (rows.is_sorted_within, rows.layout) = (layout.is_some(), layout);
         }
         rows.is_one_partition = stays_in_one_partition;
         Ok(rows)

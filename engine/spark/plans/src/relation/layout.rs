@@ -5,7 +5,7 @@ use crate::expression::{Names, int, sure};
 use crate::faults::{Result, illegal};
 use crate::resolve::Resolver;
 use crate::rows::{Dealing, Key, Layout, PartitionKey, Rows};
-use crate::scope::{by_id, new_id};
+use crate::scope::{Frame, by_id, new_id};
 use arrow::compute::SortOptions;
 use arrow::datatypes::DataType as Arrow;
 use datafusion::logical_expr::expr::Sort;
@@ -17,9 +17,12 @@ use firesteel_spark_tree::{DataType, Expression, Literal, SortOrder};
 /// The default of `spark.sql.shuffle.partitions`.
 pub(super) const PARTITIONS: u32 = 200;
 
+/// With this hint, `TypedSteps.java` says which Dataset's columns these rows have, although that is not in their plan.
+const SAME_COLUMNS: &str = "__firesteel_same_columns";
+
 /// The partitions of a union of two sides that a script has dealt out by keys.
 pub(super) struct UnitedPartitions {
-    id: String,
+    pub id: String,
     /// The number that the right side's first partition gets.
     offset: u32,
     count: u32,
@@ -63,7 +66,13 @@ impl Resolver<'_> {
     }
 
     /// An unknown hint is ignored, as in Spark.
-    pub(super) fn hint(&mut self, rows: Rows, name: &str, parameters: &[Expression]) -> Result<Rows> {
+    pub(super) fn hint(&mut self, mut rows: Rows, name: &str, parameters: &[Expression]) -> Result<Rows> {
+        if let (SAME_COLUMNS, &[Expression::Literal(Literal::Long(plan_id))]) = (name, parameters) {
+            let columns = rows.scope.columns.as_slice().into();
+            rows.scope.frames.push(Frame { plan_id, columns, hidden: Vec::new(), is_input: false });
+            return Ok(rows);
+        }
+
         let (count, keys) = match parameters {
             [Expression::Literal(Literal::Integer(count)), keys @ ..] => (Some(*count), keys),
             keys => (None, keys),

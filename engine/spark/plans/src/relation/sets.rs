@@ -69,10 +69,11 @@ impl Resolver<'_> {
         let is_sorted = !(left.order.is_empty() && right.order.is_empty());
         let keeps_order = is_union && all && is_sorted && self.outer.is_empty();
         let is_few = |rows: &Rows| rows.order.is_empty() || self.is_small(rows) || is_summed_up(&rows.plan);
-        let order =
-            (keeps_order && is_few(&left) && is_few(&right)).then(|| [new_id("side"), new_id("place")]);
-        let keeps_partitions = is_union && all && !is_sorted && self.outer.is_empty();
+        let keeps_partitions =
+            is_union && all && !Self::is_sorted(&left) && !Self::is_sorted(&right) && self.outer.is_empty();
         let partitions = keeps_partitions.then(|| UnitedPartitions::of(&left, &right)).flatten();
+        let order = (keeps_order && (partitions.is_some() || is_few(&left) && is_few(&right)))
+            .then(|| [new_id("side"), new_id("place")]);
         let side = |mut rows: Rows, number: i32| -> Result<LogicalPlan> {
             let mut exprs = Vec::new();
             for (own, column) in rows.scope.columns.iter().zip(&scope.columns) {
@@ -107,9 +108,12 @@ impl Resolver<'_> {
             SetOperator::Intersect => LogicalPlanBuilder::intersect(left, right, all)?,
             SetOperator::Except => LogicalPlanBuilder::except(left, right, all)?,
         };
-        let order = order.into_iter().flatten().map(Key::ascending).collect();
+        let partition =
+            partitions.as_ref().filter(|_| order.is_some()).map(|partitions| partitions.id.clone());
+        let is_sorted_within = partition.is_some();
+        let order = partition.into_iter().chain(order.into_iter().flatten()).map(Key::ascending).collect();
         let layout = partitions.map(UnitedPartitions::layout);
-        let rows = Rows { scope, order, layout, ..Rows::new(plan, Vec::new()) };
+        let rows = Rows { scope, order, is_sorted_within, layout, ..Rows::new(plan, Vec::new()) };
         if (is_union || is_collated) && !all { self.distinct(rows) } else { Ok(rows) }
     }
 
