@@ -50,6 +50,7 @@ public final class Build {
             new Redirect("sql/connect/Dataset", "filter", "Function1;", "driver/TypedSteps"),
             new Redirect("sql/connect/Dataset", "limit", "", "driver/TypedSteps"),
             new Redirect("sql/connect/Dataset", "show", "(IIZ)", "driver/Datasets"),
+            new Redirect("sql/connect/KeyValueGroupedDatasetImpl", "keyAs", "", "driver/TypedSteps"),
             new Redirect("sql/connect/KeyValueGroupedDatasetImpl", "mapValues", "Function1;", "driver/TypedSteps"),
             new Redirect("sql/connect/KeyValueGroupedDatasetImpl", "aggUntypedWithValueMapFunc", "", "driver/Datasets"),
             new Redirect("sql/connect/KeyValueGroupedDatasetImpl", "extractColumnNamesFromEnc", "", "driver/Datasets"),

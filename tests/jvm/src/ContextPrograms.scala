@@ -68,6 +68,10 @@ object Accumulators {
     inverses.show(2)
     println((inverses.limit(5).collect().length, calls.value))
 
+    val drawn = spark.range(0, 3, 1, 1).map(_ => java.util.UUID.randomUUID().toString)
+    val upper = drawn.map(_.toUpperCase)
+    println(drawn.cache().collect().map(_.toUpperCase).sameElements(upper.take(3)))
+
     // In a function, the value is that of the partition so far.
     val samples = context.collectionAccumulator[Long]
     val seen = context.longAccumulator

@@ -269,6 +269,10 @@ object DecimalSteps {
     sorted(prices.map(_._2).groupByKey(_.scale).flatMapSortedGroups($"value".desc)((key, all) => all.map(_ * key)))
     sorted(prices.groupByKey(_._2.scale).keys.toDF("scale"))
     sorted(prices.groupByKey(_._2.scale).cogroup(sales.groupByKey(_.day))((key, own, other) => Seq((key, own.size, other.size))))
+    val own = prices
+    sorted(own.filter(_._2 > 0).filter(_._1.nonEmpty).limit(5).drop(own("_2")))
+    sorted(own.groupByKey(_._2.scale).flatMapSortedGroups(own("_1"))((key, all) => all.map(_._1 * key)))
+    sorted(own.groupByKey(_._2.scale).keyAs[Long].mapValues(_._1).count())
     sorted(prices.cache().map(_._2.toString))
     spark.catalog.clearCache()
   }

@@ -27,15 +27,10 @@ public final class TypedSteps {
     /** The engine leaves this column out of an object (expression/jvm.rs). */
     private static final String KEY = "__firesteel_key";
 
-    private record Step(Dataset<Object> source, Function1<Iterator<Object>, Iterator<Object>> function) {
-        Step then(Function1<Iterator<Object>, Iterator<Object>> next) {
-            return new Step(source, function.andThen(next));
-        }
+    /** The engine lets {@code dataset.col} find the columns of rows with this hint (relation/layout.rs). */
+    private static final String SAME_COLUMNS = "__firesteel_same_columns";
 
-        Dataset<Object> run(Encoder<Object> encoder) {
-            return source.mapPartitionsOriginal(function, encoder);
-        }
-    }
+    private record Step(Dataset<Object> source, Function1<Iterator<Object>, Iterator<Object>> function) {}
 
     private record Filter<T>(Function1<T, Object> condition) implements Function1<Iterator<T>, Iterator<T>>, Serializable {
         @Override
@@ -65,7 +60,7 @@ public final class TypedSteps {
         }
     }
 
-    /** By the Dataset that each has made: all typed steps that lead up to it. */
+    /** By the Dataset that each has made. */
     private static final Map<Dataset<?>, Step> STEPS = Collections.synchronizedMap(new WeakHashMap<>());
 
     /** The objects with their keys, by the groups that {@link #groupByKey} has made of them. */
@@ -77,25 +72,31 @@ public final class TypedSteps {
     /** {@code map}, {@code flatMap}, {@code foreach} and {@code reduce} call it, too. */
     public static Dataset<Object> mapPartitions(
             Dataset<Object> self, Function1<Iterator<Object>, Iterator<Object>> function, Encoder<Object> encoder) {
-        Step before = stepOf(self);
-        Step step = before == null ? new Step(self, function) : before.then(function);
-
-        Dataset<Object> result = makesDecimals(self) ? step.run(encoder) : self.mapPartitionsOriginal(function, encoder);
-        STEPS.put(result, step);
+        Dataset<Object> result = makesDecimals(self) ? fused(self, function, encoder) : self.mapPartitionsOriginal(function, encoder);
+        STEPS.put(result, new Step(self, function));
         return result;
     }
 
     public static Dataset<Object> filter(Dataset<Object> self, Function1<Object, Object> condition) {
-        if (makesDecimals(self)) {
-            return mapPartitions(self, new Filter<>(condition), self.encoder());
-        }
-
-        Dataset<Object> result = self.filterOriginal(condition);
-        Step before = stepOf(self);
-        if (before != null) {
-            STEPS.put(result, before.then(new Filter<>(condition)));
+        var function = new Filter<>(condition);
+        Dataset<Object> result = makesDecimals(self) ? withColumnsOf(self, fused(self, function, self.encoder())) : self.filterOriginal(condition);
+        if (STEPS.containsKey(self)) {
+            STEPS.put(result, new Step(self, function));
         }
         return result;
+    }
+
+    /** One function of all typed steps that lead up to {@code rows}, and of {@code last}. */
+    private static Dataset<Object> fused(Dataset<Object> rows, Function1<Iterator<Object>, Iterator<Object>> last, Encoder<Object> encoder) {
+        Step step = stepOf(rows);
+        return step == null ? rows.mapPartitionsOriginal(last, encoder) : fused(step.source, step.function.andThen(last), encoder);
+    }
+
+    /** The columns of a Dataset are also those of the steps up to which only filters lead back from it. */
+    private static <T> Dataset<T> withColumnsOf(Dataset<?> original, Dataset<T> rows) {
+        Dataset<T> hinted = rows.hint(SAME_COLUMNS, new Object[] {original.plan().getRoot().getCommon().getPlanId()});
+        Step step = STEPS.get(original);
+        return step != null && step.function instanceof Filter ? withColumnsOf(step.source, hinted) : hinted;
     }
 
     public static Dataset<Object> limit(Dataset<Object> self, int count) {
@@ -104,8 +105,7 @@ public final class TypedSteps {
 
     /** The same first rows, for which no function is called further. */
     static Dataset<Object> withRowsUpTo(Dataset<Object> rows, int count) {
-        Step step = stepOf(rows);
-        return step == null || count < 0 ? rows : step.then(new Take(count)).run(rows.encoder());
+        return stepOf(rows) == null || count < 0 ? rows : withColumnsOf(rows, fused(rows, new Take(count), rows.encoder()));
     }
 
     static boolean makesDecimals(Dataset<?> rows) {
@@ -117,14 +117,22 @@ public final class TypedSteps {
     static KeyValueGroupedDataset<Object, Object> groupByKey(Dataset<Object> rows, Function1<Object, Object> key, Encoder<Object> encoder) {
         var pair = (Encoder<Object>) (Encoder<?>) Encoders.tuple(rows.encoder(), encoder);
         Column object = isStruct(rows.encoder()) ? col("_1.*") : col("_1").as("value");
-        Dataset<Object> pairs = stepOf(rows).then(new WithKey(key)).run(pair);
-        var keyed = pairs.select(object, col("_2").as(KEY));
+        Dataset<Object> pairs = fused(rows, new WithKey(key), pair);
+        var keyed = withColumnsOf(rows, pairs.select(object, col("_2").as(KEY)));
 
         Stream<Column> fields = Stream.of(encoder.schema().fieldNames()).map(name -> col(KEY).getField(name).as(name));
         Column[] keys = isStruct(encoder) ? fields.toArray(Column[]::new) : new Column[] {col(KEY).as("value")};
         var groups = keyed.groupBy(keys).as(encoder, rows.encoder());
         PAIRS.put(groups, pairs.groupByKeyOriginal(new Element(1), encoder));
         return groups;
+    }
+
+    public static KeyValueGroupedDataset<Object, Object> keyAs(KeyValueGroupedDatasetImpl<Object, Object, ?, ?> self, Encoder<Object> encoder) {
+        KeyValueGroupedDataset<Object, Object> result = self.keyAsOriginal(encoder);
+        if (PAIRS.containsKey(self)) {
+            PAIRS.put(result, PAIRS.get(self).keyAs(encoder));
+        }
+        return result;
     }
 
     /** The client would drop the column of the key before it aggregates. */
