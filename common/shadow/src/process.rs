@@ -165,10 +165,14 @@ impl Shadow {
     }
 
     /// What the runs have changed on this machine's disks, and a cluster's executors would find unchanged. Caches do not count.
-    pub fn unseen_by_executors(&self) -> Vec<std::path::PathBuf> {
-        let is_cache = |path: &Path| path.iter().any(|name| name == ".cache" || name == "__pycache__");
-        let changed = self.directory.changed_on_disk(Path::new("/")).filter(|path| !is_cache(path));
-        if self.role == Role::Driver { changed.collect() } else { Vec::new() }
+    pub fn unseen_by_executors(&self) -> impl Iterator<Item = std::path::PathBuf> {
+        let is_cache =
+            |name: &str| matches!(name, ".cache" | "__pycache__") || name.starts_with("hsperfdata_");
+        let changed = (self.role == Role::Driver).then(|| self.directory.changed_on_disk(Path::new("/")));
+        changed
+            .into_iter()
+            .flatten()
+            .filter(move |path| !path.iter().filter_map(|name| name.to_str()).any(is_cache))
     }
 
     fn is_on_disk_of_cluster(&self, location: &str) -> bool {

@@ -43,29 +43,27 @@ def test_tables_on_a_disk_are_refused_if_the_shadow_would_change_them(team):
     assert f"a write to {team.work}/table" in refusals
 
 
-def test_a_function_does_not_read_the_real_file_behind_a_changed_one(team):
-    for name in ("kept.txt", "rate.txt", "sent.txt"):
-        (team.work / name).write_text("real")
-    team.shadow(f"""
+def test_no_function_runs_after_a_change_of_a_file_that_is_not_sent_along(team):
+    refusals = team.refusals("""
         from pyspark import SparkFiles
 
-        def read(function, name):
-            return spark.range(1).select(F.udf(function)(F.lit(name))).first()[0]
+        def sent():
+            return spark.range(1).select(F.udf(lambda: open(SparkFiles.get("sent.txt")).read())()).first()[0]
 
-        for name in ("rate.txt", "sent.txt"):
-            open(name, "w").close()
+        for name in ("job.log", "sent.txt"):
+            with open(name, "w") as file:
+                file.write("new")
         spark.sparkContext.addFile("sent.txt")
-        assert read(lambda name: open(name).read(), "{team.work}/kept.txt") == "real"
-        assert read(lambda _: open(SparkFiles.get("sent.txt")).read(), "") == ""
+        assert sent() == "new"
 
-        for function in (lambda name: open(name).read(), lambda _: str(os.stat("rate.txt"))):
-            try:
-                read(function, "{team.work}/rate.txt")
-            except Exception as error:
-                assert "the workers do not see" in str(error), error
-            else:
-                raise SystemExit("it has read the real file")
+        open("rate.txt", "w").close()
+        try:
+            sent()
+        except Exception as error:
+            assert "addFile" in str(error), error
         """)
+
+    assert f"a change of {team.work}/rate.txt" in refusals
 
 
 def test_a_pipeline_of_many_tasks_is_compared_on_the_cluster(team, tmp_path):

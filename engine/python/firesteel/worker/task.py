@@ -13,7 +13,7 @@ from typing import Any
 import pyspark
 from pyspark.taskcontext import TaskContext
 
-from firesteel.worker import channel, plain, shadow, sources, stateful, surroundings, tables, vectorized
+from firesteel.worker import channel, plain, sources, stateful, surroundings, tables, vectorized
 from firesteel.worker.call import Call, Runner
 
 # An error's text is cut at 7 KiB on its way.
@@ -52,7 +52,6 @@ def serve(line: channel.Channel) -> None:
                 for key in new[0]["evicted"]:
                     del functions[key]
                 surroundings.prepare(new[0]["environment"])
-                shadow.guard(new[0]["environment"], new[1])
                 call, new = Call.of(*new), None
                 functions[run["key"]] = Function(call, _runner(call))
             retries_all = "retries every failure" in functions[run["key"]].call.settings

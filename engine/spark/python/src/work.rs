@@ -51,9 +51,6 @@ pub struct Environment {
     pub settings: BTreeMap<String, String>,
     /// What `TaskContext.getLocalProperty` answers, as the script has encoded it.
     pub properties: String,
-    /// In a shadow run on a cluster: the files that the script has changed, and the function must not read.
-    #[serde(default)]
-    pub shadowed_files: Vec<String>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]

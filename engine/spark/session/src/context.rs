@@ -251,7 +251,7 @@ impl<'a> StatementContext<'a> {
         let mut environment =
             self.engine.environment(&artifacts, language).map_err(|error| of_engine(&error))?;
         environment.properties.clone_from(&self.properties);
-        crate::shadow::guard_functions(&mut environment)?;
+        crate::shadow::check_functions(&environment)?;
         // Spark tries every failed task again, but in local mode only for `local[N,F]`.
         if self
             .setting("spark.master")

@@ -9,9 +9,10 @@ use datafusion::logical_expr::LogicalPlan;
 use firesteel_shadow::{Output, OutputKind, Shadow, ShadowError, Variation};
 use firesteel_sources::catalog::TableMetadata;
 use firesteel_sources::shadow::{condition_of, plain_location};
-use firesteel_spark_python::{Environment, Language};
+use firesteel_spark_python::Environment;
 use firesteel_spark_tree::{Condition, Options, SaveMode};
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -48,24 +49,25 @@ pub fn refusal(shadow: &Shadow, what: &str, way_out: &str) -> Condition {
     unnoted(ShadowError::Refused(shadow.refuse(what, way_out)))
 }
 
-/// On a cluster, a function would read the real file where the script has written another. Python's workers refuse such a read
-/// (`firesteel/worker/shadow.py`). Nothing can tell what a JVM opens.
-pub(crate) fn guard_functions(environment: &mut Environment) -> Result<(), Condition> {
-    const FILES_MAX: usize = 10_000;
+/// On a cluster, a function would read the real file where the script has written another. Nothing can tell which files a
+/// function opens, so none runs once there is such a file, unless that is a log or is sent along.
+pub(crate) fn check_functions(environment: &Environment) -> Result<(), Condition> {
     let Some(shadow) = Shadow::current() else { return Ok(()) };
-    let changed = Vec::from_iter(shadow.unseen_by_executors().iter().map(|path| path.display().to_string()));
+    let is_harmless = |path: &Path| {
+        path.extension().is_some_and(|extension| extension == "log")
+            || path.iter().any(|name| name.to_str().is_some_and(|name| environment.files.contains_key(name)))
+    };
 
-    let is_sent =
-        |path: &str| path.rsplit('/').next().is_some_and(|name| environment.files.contains_key(name));
-    let is_input =
-        |path: &&String| !is_sent(path) && !path.ends_with(".log") && !path.contains("/hsperfdata_");
-    if environment.language == Language::Python && changed.len() <= FILES_MAX {
-        environment.shadowed_files = changed;
-    } else if let Some(file) = changed.iter().find(is_input) {
-        let what = format!("functions on a cluster after a change of {file}, which they would not see");
-        return Err(refusal(shadow, &what, "send that file with addFile, or use --master 'local[*]'"));
+    match shadow.unseen_by_executors().find(|path| !is_harmless(path)) {
+        Some(file) => {
+            let what = format!(
+                "functions on a cluster after a change of {}, which the workers do not see",
+                file.display()
+            );
+            Err(refusal(shadow, &what, "send that file with addFile or --files, or use --master 'local[*]'"))
+        }
+        None => Ok(()),
     }
-    Ok(())
 }
 
 /// Those whose names and values hold no secret.
