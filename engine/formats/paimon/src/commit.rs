@@ -56,7 +56,9 @@ pub async fn commit(
         None => None,
     };
 
-    let attempt = publish(table, &snapshot, json).await?;
+    // An expiry that has passed this id before the attempt was recorded would leave it in doubt.
+    let is_late = pending.is_some() && is_configured(table.definition()) && is_overtaken(table).await?;
+    let attempt = if is_late { Attempt::Lost } else { publish(table, &snapshot, json).await? };
     match (pending, &attempt) {
         (Some(pending), Attempt::Committed) => {
             // The snapshot says the same for as long as it stays.
@@ -66,6 +68,13 @@ pub async fn commit(
         _ => {}
     }
     Ok(attempt)
+}
+
+async fn is_overtaken(table: &PaimonTable) -> Result<bool> {
+    match table.snapshot {
+        Some(_) => has_expired(table).await,
+        None => Ok(!table.directory.ids("snapshot").await?.is_empty()),
+    }
 }
 
 async fn publish(table: &PaimonTable, snapshot: &Snapshot, json: Vec<u8>) -> Result<Attempt> {
