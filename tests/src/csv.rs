@@ -9,6 +9,18 @@ pub struct Table {
     pub rows: Vec<Vec<String>>,
 }
 
+/// The results of a script. An empty line ends one if a header follows, and is a NULL otherwise.
+pub fn results<'a>(text: &'a str, header_start: &str) -> Vec<&'a str> {
+    let is_header =
+        |rest: &str| rest.starts_with(header_start) && !rest.is_empty() && !rest.starts_with('\n');
+    let is_end = |at: &usize| text[..*at].ends_with('\n') && is_header(&text[at + 1..]);
+    let ends = text.match_indices('\n').map(|(at, _)| at).filter(is_end).chain([text.len()]);
+
+    let mut start = 0;
+    let result = |end| &text[std::mem::replace(&mut start, end + 1)..end];
+    ends.map(result).filter(|result| !result.is_empty()).collect()
+}
+
 /// Parses RFC 4180 text with a header line.
 pub fn parse(text: &str) -> Table {
     let mut rows = Vec::new();
@@ -31,7 +43,7 @@ pub fn parse(text: &str) -> Table {
             c => cell.push(c),
         }
     }
-    // The last line may lack its end, and a row that is one null is written as two quotes.
+    // The last line may lack its end.
     if begun {
         row.push(cell);
         rows.push(row);
@@ -160,6 +172,13 @@ mod tests {
         assert_eq!(parse("s\n\"\"\n").rows, [[""]]);
         assert_eq!(parse("s\n").rows.len(), 0);
         assert_eq!(parse("s").rows.len(), 0);
+    }
+
+    #[test]
+    fn an_empty_line_is_a_null_unless_a_header_follows() {
+        let found = results("c0\n\n1\n\n\nc0\n\nc0,c1\n,\n", "c0");
+        assert_eq!(found, ["c0\n\n1\n\n", "c0\n", "c0,c1\n,\n"]);
+        assert_eq!(parse(found[0]).rows, [[""], ["1"], [""]]);
     }
 
     #[test]

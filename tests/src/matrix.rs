@@ -93,7 +93,7 @@ impl Matrix {
         let queries = Query::of(suite, share);
 
         let dir = tempfile::tempdir().expect("temporary directory");
-        let outcomes = run_all(dir.path(), &tables, &texts_of(&queries), |script| {
+        let outcomes = run_all(dir.path(), &tables, &texts_of(&queries), "", |script| {
             let mut command = Command::new(binary("firesteel-engine"));
             command.args(["local", "--cores", "2", "-o", "csv"]).args(AS_WRITTEN).arg(script);
             Run::of(command.output().expect("it runs"))
@@ -127,7 +127,7 @@ impl Matrix {
             args.push(script.as_os_str());
             cluster.run(args)
         };
-        let found = run_all(cluster.dir(), &self.tables, &texts_of(&self.queries), submit);
+        let found = run_all(cluster.dir(), &self.tables, &texts_of(&self.queries), "", submit);
         let mut differences = Vec::new();
         for ((query, expected), found) in self.queries.iter().zip(&self.expected).zip(&found) {
             let compare = if query.ordered { csv::difference_in_order } else { csv::difference };

@@ -12,10 +12,12 @@ use std::path::Path;
 pub type Outcome = Result<Table, String>;
 
 /// Runs the queries in as few scripts as their failures allow. One may have statements without a result before it.
+/// The name of each query's first column begins with `header_start`.
 pub fn run_all(
     dir: &Path,
     tables: &str,
     queries: &[String],
+    header_start: &str,
     mut run: impl FnMut(&Path) -> Run,
 ) -> Vec<Outcome> {
     let mut outcomes: Vec<Option<Outcome>> = vec![None; queries.len()];
@@ -40,8 +42,7 @@ pub fn run_all(
             ended.code,
             ended.stderr
         );
-        // Every query has one result; results are separated by an empty line.
-        let texts: Vec<&str> = ended.stdout.split("\n\n").filter(|text| !text.is_empty()).collect();
+        let texts = csv::results(&ended.stdout, header_start);
         if ended.code == 0 {
             assert_eq!(texts.len(), rest.len(), "a result per query; standard error: {}", ended.stderr);
         }

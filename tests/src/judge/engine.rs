@@ -162,10 +162,10 @@ fn ask(
         rules::set(rules_off(question)) + &question.statement.text(&place(index)).firesteel
     });
     if questions.iter().all(|question| std::ptr::eq(question.world, first.world)) {
-        return run_all(dir.path(), &first.world.declarations(), &texts.collect::<Vec<_>>(), run);
+        return run_all(dir.path(), &first.world.declarations(), &texts.collect::<Vec<_>>(), "c0", run);
     }
     // Any of them may be the first of a script.
     let queries: Vec<String> =
         questions.iter().zip(texts).map(|(question, text)| question.world.declarations() + &text).collect();
-    run_all(dir.path(), "", &queries, run)
+    run_all(dir.path(), "", &queries, "c0", run)
 }

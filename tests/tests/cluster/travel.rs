@@ -36,7 +36,7 @@ const QUERIES: &[(&str, &str)] = &[
     ("SELECT count(*) AS n FROM (SELECT DISTINCT v FROM r LIMIT 1)", "n\n1\n"),
     ("SELECT count(*) AS n FROM docs WHERE EXISTS (SELECT 1 FROM r LIMIT 1)", "n\n5000\n"),
     ("SELECT count(*) AS n FROM (SELECT id FROM r LIMIT 3) a CROSS JOIN docs", "n\n15000\n"),
-    ("SELECT NULL AS x FROM r ORDER BY id LIMIT 2", "x\n\"\"\n\"\"\n"),
+    ("SELECT NULL AS x FROM r ORDER BY id LIMIT 2", "x\n\n\n"),
     ("SELECT count(*) AS n FROM (SELECT id FROM docs LIMIT 4294967296)", "n\n5000\n"),
     // A page of what is sorted already.
     ("SELECT id FROM (SELECT id FROM docs ORDER BY id LIMIT 5 OFFSET 2) q ORDER BY id", "id\n2\n3\n4\n5\n6\n"),
@@ -57,8 +57,8 @@ const QUERIES: &[(&str, &str)] = &[
     ("SELECT c, count(*) AS n FROM (SELECT sum(id) AS c FROM r) q GROUP BY ROLLUP (c) ORDER BY c NULLS LAST", "c,n\n10,1\n,1\n"),
     ("SELECT count(*) AS n FROM (SELECT c, k, count(*) FROM (SELECT 5 AS c, k FROM docs) q GROUP BY ROLLUP (c, k)) w", "n\n302\n"),
     // A running maximum begins with NULL.
-    ("SELECT max(v) OVER (ORDER BY id <> 2, id) AS m FROM r ORDER BY m NULLS LAST", "m\n10\n30\n30\n\"\"\n"),
-    ("SELECT min(v) OVER (ORDER BY id <> 2, id DESC) AS m FROM r ORDER BY m DESC NULLS LAST", "m\n30\n30\n10\n\"\"\n"),
+    ("SELECT max(v) OVER (ORDER BY id <> 2, id) AS m FROM r ORDER BY m NULLS LAST", "m\n10\n30\n30\n\n"),
+    ("SELECT min(v) OVER (ORDER BY id <> 2, id DESC) AS m FROM r ORDER BY m DESC NULLS LAST", "m\n30\n30\n10\n\n"),
     // Rows without a partner have no kind.
     (
         "SELECT r.id, b.kind, count(*) OVER (PARTITION BY b.kind) AS n

@@ -76,7 +76,7 @@ impl<'a> Side<'a> {
             Place::DuckDb(_) => return self.note_answers(round, &run.stdout),
         };
         self.wall.note(round, workload.per_query(&statements));
-        self.results = run.stdout.split("\n\n").skip(1).map(csv::parse).collect();
+        self.results = csv::results(&run.stdout, "").into_iter().skip(1).map(csv::parse).collect();
         if let Some(watcher) = self.watcher.take() {
             self.flows = workload.per_query(&watcher.join().expect("the application is watched"));
         }
