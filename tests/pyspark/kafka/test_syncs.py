@@ -273,6 +273,7 @@ def test_older_table_that_was_changed_since(name):
 def test_existing_table_whose_commits_others_let_expire(name):
     log, backup = Path(home, name, "_delta_log"), Path(home, f"{name}-backup")
     checkpoints = "TBLPROPERTIES ('delta.checkpointInterval' = '1')"
+    spark.sql("CREATE DATABASE IF NOT EXISTS db")
     spark.sql(f"CREATE TABLE db.{name} (n BIGINT) USING delta LOCATION '{log.parent}' {checkpoints}")
 
     def change_and_start():
