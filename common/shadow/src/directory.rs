@@ -97,6 +97,11 @@ impl ShadowDirectory {
         self.root.join("mounts")
     }
 
+    /// The list of what a run has put into [`Self::disk`] only for its mounts, with NUL behind each path.
+    pub fn placeholders(&self) -> PathBuf {
+        self.mounts().join("placeholders")
+    }
+
     /// What was written to object stores and HDFS.
     pub fn stores(&self) -> PathBuf {
         self.root.join("stores")

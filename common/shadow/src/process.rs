@@ -168,11 +168,14 @@ impl Shadow {
     pub fn unseen_by_executors(&self) -> impl Iterator<Item = std::path::PathBuf> {
         let is_cache =
             |name: &str| matches!(name, ".cache" | "__pycache__") || name.starts_with("hsperfdata_");
+        let placeholders = fs::read(self.directory.placeholders()).unwrap_or_default();
+        let is_placeholder = move |path: &Path| {
+            placeholders.split(|byte| *byte == 0).any(|own| own == path.as_os_str().as_encoded_bytes())
+        };
         let changed = (self.role == Role::Driver).then(|| self.directory.changed_on_disk(Path::new("/")));
-        changed
-            .into_iter()
-            .flatten()
-            .filter(move |path| !path.iter().filter_map(|name| name.to_str()).any(is_cache))
+        changed.into_iter().flatten().filter(move |path| {
+            !is_placeholder(path) && !path.iter().filter_map(|name| name.to_str()).any(is_cache)
+        })
     }
 
     fn is_on_disk_of_cluster(&self, location: &str) -> bool {

@@ -12,7 +12,6 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-const PLACEHOLDERS: &str = "placeholders";
 const LOG_BYTES_MAX: u64 = 256 << 20;
 /// What a user namespace shows for all other users and groups.
 const OVERFLOW_ID: u32 = 65534;
@@ -153,7 +152,7 @@ pub struct Placeholders {
 impl Placeholders {
     pub fn begin(shadow: &ShadowDirectory) -> io::Result<Self> {
         fs::create_dir_all(shadow.mounts())?;
-        Ok(Self { disk: shadow.disk(), list: File::create(shadow.mounts().join(PLACEHOLDERS))? })
+        Ok(Self { disk: shadow.disk(), list: File::create(shadow.placeholders())? })
     }
 
     /// False if the shadow has something of its own there.
@@ -182,7 +181,7 @@ impl Placeholders {
 }
 
 pub fn remove_placeholders(shadow: &ShadowDirectory) -> io::Result<()> {
-    let list = fs::read(shadow.mounts().join(PLACEHOLDERS)).unwrap_or_default();
+    let list = fs::read(shadow.placeholders()).unwrap_or_default();
     for path in list.split(|byte| *byte == 0).rev().filter(|path| !path.is_empty()) {
         let own = below(&shadow.disk(), OsStr::from_bytes(path).as_ref());
         // A directory stays if the job has written there.
