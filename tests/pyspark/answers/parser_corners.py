@@ -54,6 +54,13 @@ with tempfile.TemporaryDirectory() as directory:
         rows = spark.read.load(f"{directory}/{kind}", kind, "n INT, s STRING, _corrupt_record STRING", multiLine=True)
         print(kind, ascii([tuple(row) for row in rows.collect()]))
 
+    for content in (b'{"n": 1,\n"s": "caf\xe9"}', '{"n": 1,\n"s": "café"}'.encode("utf-16"), b"1"):
+        Path(directory, "json").write_bytes(content)
+        for schema in ("n INT, s STRING", "n INT", None):
+            rows = spark.read.json(f"{directory}/json", schema, multiLine=True)
+            if rows.columns != ["_corrupt_record"]:
+                print(schema, ascii([tuple(row) for row in rows.collect()]))
+
     Path(directory, "json").write_text('{"a": 1.5}\n{"b": NaN}')
     print(spark.read.json(f"{directory}/json", prefersDecimal=True).schema.simpleString())
 

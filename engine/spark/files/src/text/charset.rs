@@ -100,7 +100,7 @@ impl Charset {
         match self {
             Self::Utf8 | Self::Ascii => Decoder::None,
             Self::Latin1 => Decoder::Latin1,
-            Self::Detected => library(encoding_rs::UTF_8.new_decoder()),
+            Self::Detected => Decoder::Undecided(Vec::new()),
             Self::Utf16 { has_mark: true, .. } => library(encoding_rs::UTF_16BE.new_decoder()),
             Self::Utf16 { is_big_endian: true, .. } => {
                 library(encoding_rs::UTF_16BE.new_decoder_with_bom_removal())
@@ -115,8 +115,13 @@ impl Charset {
 /// Makes UTF-8. What is no character becomes a replacement, as in Spark.
 pub enum Decoder {
     None,
+    /// The first bytes, which may be a mark of UTF-16. Without one, the parser has to see the bytes as they are.
+    Undecided(Vec<u8>),
     Latin1,
-    Utf32 { is_big_endian: bool, pending: Vec<u8> },
+    Utf32 {
+        is_big_endian: bool,
+        pending: Vec<u8>,
+    },
     Library(Box<encoding_rs::Decoder>),
 }
 
@@ -125,6 +130,15 @@ impl Decoder {
         let mut add = |c: char| text.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
         match self {
             Self::None => text.extend_from_slice(bytes),
+            Self::Undecided(pending) => {
+                pending.extend_from_slice(bytes);
+                if pending.len() >= 2 || last {
+                    let first = std::mem::take(pending);
+                    let marked = Encoding::for_bom(&first).filter(|(named, _)| *named != encoding_rs::UTF_8);
+                    *self = marked.map_or(Charset::Utf8, |(named, _)| Charset::Other(named)).decoder();
+                    self.push(&first, last, text);
+                }
+            }
             Self::Latin1 => bytes.iter().for_each(|byte| add(char::from(*byte))),
             Self::Utf32 { is_big_endian, pending } => {
                 pending.extend_from_slice(bytes);
