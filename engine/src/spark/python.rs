@@ -45,6 +45,13 @@ pub async fn run(mut launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     let mut python = start(command, is_interactive)?;
     let server = Server::start(launch, listener)?;
     let code = wait_for_end(&mut python, &server.attached, is_interactive).await?;
+    if code == 0
+        && !is_interactive
+        && let Err(open) = server.sessions.check_committed()
+    {
+        server.stop(Some(open.to_string())).await;
+        return Err(open.to_string().into());
+    }
     // Our package leaves the last line of a traceback there.
     let failure = fs::read_to_string(directory.join("failure")).ok();
     server.stop(failure.map(|failure| firesteel_common::redacted(&failure).into_owned())).await;

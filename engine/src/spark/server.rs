@@ -6,6 +6,7 @@ use crate::registry::CONNECTORS;
 use firesteel_common::PythonLaunch;
 use firesteel_common::sessions::SOCKET;
 use firesteel_os::SocketPath;
+use firesteel_spark_connect::Sessions;
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -37,6 +38,7 @@ impl Socket {
 
 pub struct Server {
     pub attached: Attached,
+    pub sessions: Arc<Sessions>,
     executors: Arc<Executors>,
     stop: oneshot::Sender<()>,
 }
@@ -49,13 +51,14 @@ impl Server {
         let executors = Executors::new(launch.application.clone(), attached.clone(), settings.clone());
         let executors = Arc::new(executors.with_python(launch));
         let (stop, stopped) = oneshot::channel::<()>();
+        let sessions = Arc::new(Sessions::new(settings, CONNECTORS));
         tokio::spawn(firesteel_spark_connect::serve(
             Box::pin(UnixListenerStream::new(listener)),
             Arc::clone(&executors) as _,
-            Arc::new(firesteel_spark_connect::Sessions::new(settings, CONNECTORS)),
+            Arc::clone(&sessions),
             Box::pin(async { drop(stopped.await) }),
         ));
-        Ok(Self { attached, executors, stop })
+        Ok(Self { attached, sessions, executors, stop })
     }
 
     /// `failure`: the exception that the script has ended with.

@@ -54,10 +54,13 @@ pub async fn run(launch: &DriverLaunch, script: String, attached: Attached) -> R
             } else if let Some(state) = executors.state() {
                 console::tell_stored_tables(&attached.board, &state).await;
             }
-            return ran.map_err(failed);
+            return ran.and_then(|()| session.check_committed()).map_err(failed);
         }
         let writer = ResultWriter::new(io::BufWriter::with_capacity(64 << 10, io::stdout()), launch.output);
-        print(launch, &session, &script, writer).await.map_err(failed)
+        print(launch, &session, &script, writer)
+            .await
+            .and_then(|()| session.check_committed())
+            .map_err(failed)
     };
     let outcome = tokio::select! {
         outcome = running => outcome,

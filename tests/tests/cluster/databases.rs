@@ -194,7 +194,12 @@ fn the_default_dialect_reads_and_writes(site: &Site) {
         "START TRANSACTION; DELETE FROM db.t WHERE id = 4",
     ]);
     let run = Run::of(open.env("HOME", site.cluster.dir()).output().unwrap());
-    assert!(run.code == 0 && run.stderr.contains("without COMMIT"), "{}", run.stderr);
+    assert!(run.code == 1 && run.stderr.contains("COMMIT or ROLLBACK"), "{}", run.stderr);
+    let forgetful = "from pyspark.sql import SparkSession\nspark = SparkSession.builder.getOrCreate()\n\
+        spark.sql('START TRANSACTION')\nspark.sql('DELETE FROM db.t')\nspark.stop()";
+    let script = site.cluster.script("open.py", forgetful);
+    let run = Run::of(submit(&site.cluster, &[&site.connection("db")], &script).output().unwrap());
+    assert!(run.code == 1 && run.stderr.contains("COMMIT or ROLLBACK"), "{}", run.stderr);
     let left =
         "SELECT count(*) FROM t UNION ALL SELECT count(*) FROM pg_tables WHERE tablename LIKE 'firesteel%'";
     assert_eq!(server.sql(left).unwrap(), "5\n0");

@@ -48,6 +48,11 @@ impl Sessions {
         self.open().iter().map(|session| session.idle(Instant::now())).min()
     }
 
+    /// Fails if a session, open or closed, has left a transaction with writes open.
+    pub fn check_committed(&self) -> Result<(), Condition> {
+        self.shared.uncommitted.check_none()
+    }
+
     pub fn have_begun(&self) -> bool {
         self.known().have_begun
     }

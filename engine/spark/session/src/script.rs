@@ -82,6 +82,12 @@ impl ScriptSession {
         self.run_each(text, move |outcome| crate::cli_output::print(outcome, &session, &mut print)).await
     }
 
+    /// Fails if the statements have left a transaction with writes open.
+    pub fn check_committed(&self) -> Result<(), Box<ScriptFault>> {
+        let checked = self.session.shared.uncommitted.check_none();
+        checked.map_err(|condition| Box::new(ScriptFault { line: None, condition }))
+    }
+
     /// Runs a task whose jobs are shown with this label. Dropped, it is cancelled.
     pub async fn on_executors(
         &self,

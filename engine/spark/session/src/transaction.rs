@@ -6,6 +6,7 @@ use crate::{EngineSession, StatementContext};
 use firesteel_spark_tree::Condition;
 use std::any::Any;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The writes of one connector that wait for `COMMIT`.
 pub trait PendingWrites: Any + Send {
@@ -17,8 +18,24 @@ pub trait PendingWrites: Any + Send {
     fn roll_back(self: Box<Self>, cx: &StatementContext<'_>) -> Result<(), Condition>;
 }
 
+/// The number of an application's transactions that have written, and have got neither `COMMIT` nor `ROLLBACK`.
+#[derive(Debug, Clone, Default)]
+pub struct Uncommitted(Arc<AtomicUsize>);
+
+impl Uncommitted {
+    /// Fails a script that has ended with such a transaction, because its writes have not happened.
+    pub fn check_none(&self) -> Result<(), Condition> {
+        if self.0.load(Ordering::SeqCst) == 0 {
+            return Ok(());
+        }
+        let message = "the script has left a transaction open, and its writes are discarded; end it with COMMIT or ROLLBACK";
+        Err(Condition::new("ACTIVE_TRANSACTION", "25001", message))
+    }
+}
+
 pub struct OpenTransaction {
     pending: Option<Box<dyn PendingWrites>>,
+    uncommitted: Uncommitted,
     engine: Arc<dyn EngineSession>,
 }
 
@@ -38,7 +55,10 @@ impl OpenTransaction {
 
     /// Its writes, to add one of `table`. Fails as [`Self::check_kind`] does.
     pub fn join<T: PendingWrites + Default>(&mut self, table: &str) -> Result<&mut T, Condition> {
-        let pending = self.pending.get_or_insert_with(|| Box::new(T::default()));
+        let pending = self.pending.get_or_insert_with(|| {
+            self.uncommitted.0.fetch_add(1, Ordering::SeqCst);
+            Box::new(T::default())
+        });
         let first = pending.target();
         (pending.as_mut() as &mut dyn Any).downcast_mut().ok_or_else(|| not_in_one_commit(table, &first))
     }
@@ -64,8 +84,11 @@ pub fn not_in_one_commit(table: &str, first: &str) -> Condition {
 impl StatementContext<'_> {
     pub(crate) fn start_transaction(&self) -> Result<(), Condition> {
         self.check_no_transaction("START TRANSACTION")?;
-        *self.session.transaction() =
-            Some(OpenTransaction { pending: None, engine: Arc::clone(&self.engine) });
+        *self.session.transaction() = Some(OpenTransaction {
+            pending: None,
+            uncommitted: self.session.shared.uncommitted.clone(),
+            engine: Arc::clone(&self.engine),
+        });
         Ok(())
     }
 
@@ -82,7 +105,7 @@ impl StatementContext<'_> {
             let message = "there is no transaction; START TRANSACTION begins one";
             return Err(Condition::new("NO_ACTIVE_TRANSACTION", "25P01", message));
         };
-        Ok(open.pending.take())
+        Ok(open.pending.take().inspect(|_| _ = open.uncommitted.0.fetch_sub(1, Ordering::SeqCst)))
     }
 
     /// For what would take effect at once.

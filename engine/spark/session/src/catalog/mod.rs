@@ -158,6 +158,7 @@ pub fn columns(metadata: &TableMetadata) -> Result<Vec<Field>, Condition> {
 /// What the sessions of an application have in common.
 pub struct ApplicationCatalog {
     pub connectors: Connectors,
+    pub uncommitted: crate::transaction::Uncommitted,
     /// By their names in lower case.
     global_views: Mutex<BTreeMap<String, Arc<Table>>>,
     declared: Mutex<BTreeSet<String>>,
@@ -169,6 +170,7 @@ impl ApplicationCatalog {
     pub fn new(connectors: Connectors) -> Arc<Self> {
         Arc::new(Self {
             connectors,
+            uncommitted: Default::default(),
             global_views: Mutex::default(),
             declared: Mutex::default(),
             caches: Mutex::default(),
