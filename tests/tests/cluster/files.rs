@@ -163,3 +163,31 @@ fn notices_and_errors_name_line_column_and_value() {
         );
     }
 }
+
+#[test]
+fn a_quoted_path_is_a_table_in_sparks_sql() {
+    let files = Files::start();
+    let directory = files.0.dir().display();
+    let rows = "Graz;15.01.2026;1.250,50\n".repeat(3000);
+    files.write("sales.csv", format!("Sales\nshop;day;amount\n{rows}\"Bad\nIschl\";16.01.2026;0,25\n"));
+    let run = |flags: &[&str], script: &str| {
+        let start = ["--dialect", "spark", "-o", "csv"];
+        files.0.run([&start, &IN_PIECES[..], flags, &["-e", script]].concat())
+    };
+
+    for mode in MODES {
+        let script = format!(
+            "INSERT OVERWRITE DIRECTORY '{directory}/copy' USING json SELECT * FROM '{directory}/sales.csv';
+             SELECT sum(s.amount) AS amount, max(day) AS day, count(*) AS n FROM '{directory}/copy/' s"
+        );
+        let copied = run(&["--conf", &format!("firesteel.execution.mode={mode}")], &script);
+        assert_eq!(copied.stdout, "amount,day,n\n3751500.25,2026-01-16,3001\n", "{}", copied.stderr);
+    }
+
+    let script = format!("DESCRIBE '{directory}/sales.csv' WITH (decimal ',')");
+    let described = run(&[], &script);
+    assert_eq!(described.stdout, "col_name,data_type,comment\nshop,string,\nday,date,\namount,double,\n");
+    assert!(!described.stderr.contains("ignored"), "{}", described.stderr);
+    let forbidden = run(&["--conf", "spark.sql.runSQLOnFiles=false"], &script);
+    assert!(forbidden.code == 1 && forbidden.stderr.contains("allows only tables"), "{}", forbidden.stderr);
+}

@@ -11,6 +11,7 @@ pub mod format;
 mod infer;
 pub mod instants;
 mod json;
+pub mod literal;
 pub mod options;
 mod orc;
 mod patterns;

@@ -19,6 +19,7 @@ mod engine;
 pub mod errors;
 pub mod extensions;
 mod features;
+mod file_literal;
 pub mod graph;
 mod hive_tables;
 mod in_driver;

@@ -2,7 +2,7 @@
 
 use firesteel_spark_tree::tokens::Kind;
 use firesteel_spark_tree::{
-    Condition, Expression, JoinCondition, JoinKind, Literal, Node, Relation, Sampling,
+    Condition, Expression, JoinCondition, JoinKind, Literal, Node, Options, Relation, Sampling,
 };
 
 use crate::parser::Parser;
@@ -155,6 +155,11 @@ impl Parser<'_> {
         {
             return Err(self.unsupported("a table as a STREAM").instead("the table itself"));
         }
+        if self.token().kind == Kind::Text {
+            let file = self.file_literal()?;
+            let sampled = self.sampled(file)?;
+            return self.aliased(sampled, None);
+        }
         let name = self.identifier()?;
         if self.sees("(") {
             let function = self.table_function(name.join("."))?;
@@ -171,6 +176,23 @@ impl Parser<'_> {
         }
         let sampled = self.sampled(table)?;
         self.aliased(sampled, None)
+    }
+
+    /// `'sales.csv' [WITH (sep ';')]`. Spark's grammar has no string here, so no query of Spark's changes.
+    pub fn file_literal(&mut self) -> Result<Relation> {
+        if !self.text_of(self.token()).contains(['.', '/']) {
+            return Err(
+                self.unexpected_with("a table's name stands in `backticks`, and a directory's path has a /")
+            );
+        }
+        let paths = vec![self.string()?];
+        let mut options = Options::new();
+        if self.sees_all(&["WITH", "("]) {
+            self.advance();
+            options = self.properties()?;
+        }
+        options.insert(crate::FILE_LITERAL.to_owned(), String::new());
+        Ok(Node::Read { format: None, schema: None, options, paths }.into())
     }
 
     /// Whether the word that comes next is a table, because a clause follows it: `FROM values WHERE …`.

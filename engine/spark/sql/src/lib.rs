@@ -44,6 +44,9 @@ use firesteel_spark_tree::{Condition, DeferredStatement, Expression, Literal, Sq
 use parser::Parser;
 pub use script::{ScriptStatement, parse_script, parse_script_with, substituted};
 
+/// The option that marks the read of `FROM 'sales.csv'`. No user's option has a blank.
+pub const FILE_LITERAL: &str = "file literal";
+
 /// Values for `:name` and `?`. They go into the tree, so that no text of theirs is ever read as SQL.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Arguments {

@@ -132,6 +132,13 @@ impl Parser<'_> {
                 [("database", Some(name)), ("extended", flag(extended))],
             ));
         }
+        if self.token().kind == Kind::Text {
+            let (_, file) = self.with_text(Self::file_literal)?;
+            return Ok(question(
+                CatalogCommand::DescribeQuery,
+                [("query", Some(format!("SELECT * FROM {file}")))],
+            ));
+        }
         let query = self.sees("QUERY") && !self.ends_at(1) && self.take("QUERY");
         if query || (!self.sees("TABLE") && self.sees_query_at(0)) {
             let (_, text) = self.query_with_text()?;

@@ -1,6 +1,7 @@
 //! How a CSV file is written.
 
 use crate::Files;
+use crate::literal::csv::CsvTable;
 use crate::options::{self, Mode, flag};
 use crate::patterns::{self, Patterns};
 use firesteel_sources::files::ignored::IgnoredFiles;
@@ -8,6 +9,7 @@ use firesteel_spark_functions::formats::csv_values::{CsvValues, NonFiniteWords};
 use firesteel_spark_functions::formats::options::Dialect;
 use firesteel_spark_tree::{Condition, Field, Options};
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// What reading a file needs to know beside its columns.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +41,9 @@ pub struct CsvReadOptions {
     pub limits: [Option<usize>; 2],
     /// The declared schema as JSON, if it has intervals.
     pub intervals: Option<String>,
+    /// The layout of a file literal, whose records are checked against it.
+    #[serde(default)]
+    pub literal: Option<Arc<CsvTable>>,
 }
 
 impl CsvReadOptions {
@@ -69,6 +74,7 @@ impl CsvReadOptions {
             checks_width: !flag(options, "columnpruning", prunes)?,
             limits: [limit("maxcolumns")?, limit("maxcharspercolumn")?],
             intervals: options::with_intervals(schema),
+            literal: None,
             ignored: options::ignored_files(options, files)?,
         })
     }

@@ -1,6 +1,7 @@
 //! Which columns JSON records have, and of which types.
 
 use super::JsonReadOptions;
+use crate::literal::{self, numbers::fits_double};
 use crate::rows::{self, Parser};
 use arrow::record_batch::RecordBatch;
 use datafusion::error::Result;
@@ -20,8 +21,13 @@ pub enum Guess {
     Null,
     Boolean,
     Long,
-    Decimal { precision: u32, scale: u32 },
+    Decimal {
+        precision: u32,
+        scale: u32,
+    },
     Double,
+    /// A whole number of a file literal that no double holds.
+    Exact(Box<Guess>),
     TimestampNtz,
     Timestamp,
     Text,
@@ -92,6 +98,8 @@ pub struct InferredSchema {
     repeated: Option<String>,
     /// A number that has no type.
     typeless: Option<String>,
+    /// Whether a file literal has bytes that are not UTF-8.
+    is_not_utf8: bool,
 }
 
 impl InferredSchema {
@@ -100,6 +108,7 @@ impl InferredSchema {
         self.malformed = self.malformed.take().or(other.malformed);
         self.repeated = self.repeated.take().or(other.repeated);
         self.typeless = self.typeless.take().or(other.typeless);
+        self.is_not_utf8 |= other.is_not_utf8;
     }
 
     /// In the order of their names.
@@ -108,8 +117,18 @@ impl InferredSchema {
             return Err(negative_scale(digits));
         }
 
+        if self.is_not_utf8 {
+            return Err(literal::unclear(format!("the JSON {}", literal::NOT_UTF8)));
+        }
+
         let mut columns = fields(&self.columns, reading);
         match &self.malformed {
+            Some(record) if reading.is_literal && reading.mode == crate::options::Mode::FailFast => {
+                return Err(literal::unclear(format!(
+                    "'{record}' is no valid JSON, or neither an object nor an array of objects. Look for a comma \
+                     too many, or for comments, which need WITH (allowComments true)"
+                )));
+            }
             Some(record) if reading.mode == crate::options::Mode::FailFast => {
                 let message = format!("a record is no object: {record}");
                 return Err(Condition::new(
@@ -160,6 +179,7 @@ impl Guess {
                 scale: i8::try_from(*scale).ok()?,
             },
             Self::Double => DataType::Double,
+            Self::Exact(number) => number.data_type(reading)?,
             Self::TimestampNtz => DataType::TimestampNtz,
             Self::Timestamp => DataType::Timestamp,
             Self::Array(element) => {
@@ -192,12 +212,17 @@ impl Guess {
 
     /// The type that has both.
     fn common(self, other: Self) -> Self {
-        use Guess::{Array, Decimal, Double, Long, Null, Object, Text, Timestamp, TimestampNtz};
+        use Guess::{Array, Decimal, Double, Exact, Long, Null, Object, Text, Timestamp, TimestampNtz};
         /// A bigint may have as many.
         const LONG: Guess = Decimal { precision: 20, scale: 0 };
         match (self, other) {
             (one, other) if one == other => one,
             (Null, other) | (other, Null) => other,
+            (Exact(one), Exact(other)) => Exact(one).common(*other),
+            (Exact(one), other) | (other, Exact(one)) => match one.common(other) {
+                number @ (Long | Decimal { .. }) => Exact(Box::new(number)),
+                _ => Text,
+            },
             (Long | Decimal { .. }, Double) | (Double, Long | Decimal { .. }) => Double,
             (Long, decimal @ Decimal { .. }) | (decimal @ Decimal { .. }, Long) => LONG.common(decimal),
             (Decimal { precision: p1, scale: s1 }, Decimal { precision: p2, scale: s2 }) => {
@@ -234,24 +259,39 @@ impl SchemaInference {
     }
 
     /// It is given as bytes if it is not UTF-8.
-    fn record(&mut self, record: Result<&str, &[u8]>) {
+    fn record(&mut self, mut record: Result<&str, &[u8]>) {
+        if self.reading.is_literal && record.is_err() {
+            self.seen.is_not_utf8 = true;
+        }
+        loop {
+            let end = self.value(record);
+            let Some(rest) = self.reading.rest(record, end) else { return };
+            record = Ok(rest);
+        }
+    }
+
+    /// Looks at the first value of a record, and returns where it ends.
+    fn value(&mut self, record: Result<&str, &[u8]>) -> usize {
         let grammar = self.reading.rules.grammar;
         let bytes = record.map_or_else(|bytes| bytes, str::as_bytes);
         if grammar.is_blank(bytes) {
-            return;
+            return bytes.len();
         }
 
         let text =
             record.unwrap_or_else(|bytes| bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid()));
         // No decimal is NaN, so Spark counts such a record as malformed.
         let wants_decimals = self.values.rules.prefers_decimal && !self.values.rules.primitives_as_text;
-        let is_json = self.tape.read(text.as_bytes(), 0, grammar).is_some()
+        let end = self.tape.read(text.as_bytes(), 0, grammar);
+        let is_json = end.is_some()
             && !(wants_decimals && self.tape.nodes.iter().any(|node| node.kind == Kind::NotNumber));
-        let InferredSchema { columns, malformed, repeated, typeless } = &mut self.seen;
-        let mut record = Record { text, tape: &self.tape, values: &self.values, repeated, typeless };
+        let InferredSchema { columns, malformed, repeated, typeless, .. } = &mut self.seen;
+        let (end, is_literal) = (end.unwrap_or(bytes.len()), self.reading.is_literal);
+        let mut record =
+            Record { text, tape: &self.tape, values: &self.values, repeated, typeless, is_literal };
         let mut rows = Guess::Null;
         match is_json.then(|| self.tape.nodes[0].kind) {
-            Some(Kind::Object) => return record.add_object(0, columns),
+            Some(Kind::Object) => record.add_object(0, columns),
             Some(_) => record.add(0, &mut rows),
             None => rows = Guess::Text,
         }
@@ -262,8 +302,10 @@ impl SchemaInference {
         match rows {
             Guess::Object(members) => columns.merge(members),
             Guess::Null => {}
+            _ if is_literal => _ = malformed.get_or_insert_with(|| literal::shown(bytes)),
             _ => _ = malformed.get_or_insert_with(|| lossy(bytes).into_owned()),
         }
+        end
     }
 }
 
@@ -274,6 +316,7 @@ struct Record<'a> {
     values: &'a JsonValues,
     repeated: &'a mut Option<String>,
     typeless: &'a mut Option<String>,
+    is_literal: bool,
 }
 
 impl Record<'_> {
@@ -286,6 +329,9 @@ impl Record<'_> {
         match (node.kind, guess) {
             // Even beside a string, such a number fails the inference.
             (Kind::Number | Kind::Array | Kind::Object, guess) if self.values.rules.prefers_decimal => {
+                guess.widen(self.guess(at))
+            }
+            (Kind::Number, guess) if self.is_literal && !fits_double(&self.text[node.start..node.end]) => {
                 guess.widen(self.guess(at))
             }
             (_, Guess::Text)
@@ -332,6 +378,12 @@ impl Record<'_> {
             Kind::True | Kind::False => Guess::Boolean,
             Kind::NotNumber => Guess::Double,
             Kind::Number => match self.values.number_type(&value()) {
+                Some(data_type) if self.is_literal && !fits_double(&value()) => {
+                    match Guess::of_plain(&data_type) {
+                        Guess::Double | Guess::Text => Guess::Text,
+                        number => Guess::Exact(Box::new(number)),
+                    }
+                }
                 Some(data_type) => Guess::of_plain(&data_type),
                 None => {
                     *self.typeless = Some(value().into_owned());

@@ -31,9 +31,17 @@ pub struct JsonReadOptions {
     /// See [`JSON_DEFAULTS`].
     #[serde(default)]
     pub defaults: Option<String>,
+    /// Whether it is a file literal, which loses neither digits nor the values behind the first of a record.
+    #[serde(default)]
+    pub is_literal: bool,
 }
 
 impl JsonReadOptions {
+    /// What is still to be read of a record behind a value that ends here.
+    pub fn rest<'a>(&self, record: Result<&'a str, &[u8]>, end: usize) -> Option<&'a str> {
+        record.ok()?.get(end..).filter(|rest| self.is_literal && !rest.is_empty())
+    }
+
     pub fn of(options: &Options, files: &Files<'_>, schema: Option<&[Field]>) -> Result<Self, Condition> {
         let multi_line = flag(options, "multiline", false)?;
         // A whole file says itself whether it is UTF-16.
@@ -63,6 +71,7 @@ impl JsonReadOptions {
             drops_nulls: flag(options, "dropfieldifallnull", false)?,
             single_variant: options.get("singlevariantcolumn").cloned(),
             defaults: options.get(JSON_DEFAULTS).cloned(),
+            is_literal: options.contains_key(crate::literal::IS_LITERAL),
             intervals: options::with_intervals(schema),
             ignored: options::ignored_files(options, files)?,
         })

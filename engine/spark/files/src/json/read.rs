@@ -45,28 +45,38 @@ impl Reader {
     }
 
     /// A line, or a file. It is given as bytes if it is not UTF-8.
-    fn record(&mut self, record: Result<&str, &[u8]>) -> Result<()> {
+    fn record(&mut self, mut record: Result<&str, &[u8]>) -> Result<()> {
+        loop {
+            let end = self.value(record)?;
+            let Some(rest) = self.reading.rest(record, end) else { return Ok(()) };
+            record = Ok(rest);
+        }
+    }
+
+    /// Reads the first value of a record, and returns where it ends.
+    fn value(&mut self, record: Result<&str, &[u8]>) -> Result<usize> {
         let grammar = self.reading.rules.grammar;
         let bytes = record.map_or_else(|bytes| bytes, str::as_bytes);
         if grammar.is_blank(bytes) {
-            return Ok(());
+            return Ok(bytes.len());
         }
 
         // What follows the first value is not looked at, so it may be any bytes.
         let text =
             record.unwrap_or_else(|bytes| bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid()));
-        if self.tape.read(text.as_bytes(), 0, grammar).is_some() {
-            return self.add_rows(text, bytes, true);
+        if let Some(end) = self.tape.read(text.as_bytes(), 0, grammar) {
+            return self.add_rows(text, bytes, true).map(|()| end);
         }
 
         let is_readable =
             self.reading.single_variant.is_none() && (record.is_ok() || self.reading.rules.is_of_bytes);
         match is_readable.then(|| self.values.recover(bytes, &self.row_type)).flatten() {
             Some(sound) if self.tape.read(sound.as_bytes(), 0, grammar).is_some() => {
-                self.add_rows(&sound, bytes, false)
+                self.add_rows(&sound, bytes, false)?;
             }
-            _ => self.add_row("", None, bytes, false),
+            _ => self.add_row("", None, bytes, false)?,
         }
+        Ok(bytes.len())
     }
 
     /// An object is a row, and an array has several. One of them that is malformed makes all so.
@@ -104,6 +114,9 @@ impl Reader {
         };
 
         let fits = fits && is_sound;
+        // A row counts against its batch with its own bytes, and not with those of the array that it is in.
+        let own = value.filter(|_| fits).map(|at| self.tape.nodes[at]);
+        let record = own.and_then(|node| text.as_bytes().get(node.start..node.end)).unwrap_or(record);
         let marked = (!fits && !self.mark.is_empty()).then(|| [self.mark, record].concat());
         self.rows.close(fits, marked.as_deref().unwrap_or(record), || {
             let text = lossy(record);

@@ -146,6 +146,9 @@ pub async fn find(
         });
     }
     let mut found = Found { store: first.store.clone(), files: Vec::new(), partition_columns: Vec::new() };
+    let is_literal = listing.options.contains_key(crate::literal::IS_LITERAL);
+    let all = roots.iter().filter(|_| is_literal).flat_map(|root| &root.files);
+    let all = Vec::from_iter(all.map(|file| file.location.clone()));
     if is_recursive || !divide(listing, &roots, &mut found)? {
         take_undivided(roots, is_recursive, &mut found);
     }
@@ -153,7 +156,22 @@ pub async fn find(
         let read = found.files.iter().map(|(file, _)| file);
         check_lake_tables(&found.store, &root.root, &root.files, read).map_err(failed)?;
     }
+    check_none_left_out(&all, &found)?;
     Ok(found)
+}
+
+/// Spark leaves out directories that are no partitions, which a file literal may not do.
+fn check_none_left_out(all: &[Path], found: &Found) -> Result<(), Condition> {
+    if all.len() <= found.files.len() {
+        return Ok(());
+    }
+    let read = BTreeSet::from_iter(found.files.iter().map(|(file, _)| &file.location));
+    all.iter().find(|path| !read.contains(path)).map_or(Ok(()), |path| {
+        Err(crate::literal::unclear(format!(
+            "{path} is in a directory that is no partition; read it too with WITH (recursiveFileLookup true), \
+             or choose files with a pattern such as 'sales/*.csv'"
+        )))
+    })
 }
 
 /// As in Spark, a path that is named twice is read twice, except in a recursive lookup.

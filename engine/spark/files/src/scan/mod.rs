@@ -5,6 +5,7 @@ mod estimates;
 mod field_ids;
 mod file_index;
 mod keys;
+mod literal;
 mod nested;
 mod parquet;
 mod partitions;
@@ -240,6 +241,10 @@ pub async fn read_found(
     }
     let found = Arc::new(found);
     let reader = Reader { files, options, found: &found };
+    if options.contains_key(crate::literal::IS_LITERAL) && !has_no_columns {
+        let (content, columns) = reader.literal(kind).await?;
+        return reader.scan(content, columns, false, None);
+    }
     let (content, columns) = reader.content(kind, schema).await?;
     reader.scan(content, columns, schema.is_some(), None)
 }

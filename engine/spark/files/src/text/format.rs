@@ -2,6 +2,7 @@
 
 use super::{Charset, blocks, lines};
 use crate::file_names::is_foreign;
+use crate::literal::csv::{LiteralReader, Surveyor};
 use crate::records::{RecordOptions, RecordReader, XmlDocument};
 use crate::rows::Parser;
 use crate::typed::{Part, Typed};
@@ -64,7 +65,9 @@ impl FileReader for Format {
             }
             Self::Excel(_) | Self::ExcelColumns(_) => false,
             Self::Csv(reading) | Self::CsvTypes { reading, .. } => {
-                !reading.multi_line && reading.line_separator.is_none()
+                !reading.multi_line
+                    && reading.line_separator.is_none()
+                    && reading.literal.as_ref().is_none_or(|table| table.has_splits)
             }
             Self::Json(reading) | Self::JsonTypes(reading) => {
                 !reading.multi_line && reading.line_separator.is_none()
@@ -134,7 +137,7 @@ impl Format {
     /// The name of the column for malformed records, where the format has one.
     pub fn corrupt_column(&self) -> Option<&str> {
         match self {
-            Self::Csv(reading) => Some(&reading.corrupt),
+            Self::Csv(reading) if reading.literal.is_none() => Some(&reading.corrupt),
             Self::Json(reading) => Some(&reading.corrupt),
             Self::Records(options) if options.is_xml() => Some(&options.corrupt_column),
             _ => None,
@@ -163,6 +166,17 @@ impl Format {
         Ok(match self {
             Self::Typed(..) | Self::Excel(_) | Self::ExcelColumns(_) => {
                 return datafusion::common::internal_err!("{} is no text", self.name());
+            }
+            Self::Csv(reading) if let Some(table) = &reading.literal => Box::new(LiteralReader::new(
+                reading,
+                table,
+                file,
+                wanted,
+                batch_size,
+                name_at_start.is_some(),
+            )?),
+            Self::CsvTypes { reading, .. } if let Some(table) = &reading.literal => {
+                Box::new(Surveyor::new(reading, table, name_at_start.is_some()))
             }
             Self::Csv(reading) => Box::new(csv::Reader::new(
                 Arc::clone(reading),

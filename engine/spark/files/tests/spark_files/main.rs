@@ -2,6 +2,7 @@
 
 mod columnar;
 mod keys;
+mod literal;
 mod misread;
 mod read;
 mod travel;

@@ -22,6 +22,7 @@ use firesteel_spark_ml::{is_libsvm, read_libsvm};
 use firesteel_spark_plans as plans;
 use firesteel_spark_plans::{Resolved, ResolverContext, Source};
 use firesteel_spark_python::{Environment, Language};
+use firesteel_spark_sql::FILE_LITERAL;
 use firesteel_spark_tree::{
     Condition, DataType, Expression, Field, Node, Opaque, Options, PythonFunction, Relation, TIME_TRAVEL,
 };
@@ -109,6 +110,9 @@ impl ResolverContext for Names<'_> {
         let cx = self.cx;
         let rows = match &relation.node {
             Node::Table { name, options } => return self.table(name, options),
+            Node::Read { format: None, options, paths, .. } if options.contains_key(FILE_LITERAL) => {
+                self.read(&crate::file_literal::with_format(cx, options, paths)?.into())?
+            }
             Node::Read { format: Some(format), schema, options, paths }
                 if let Some(source) = cx.session.registered(Registered::Source, format) =>
             {

@@ -25,8 +25,9 @@ fn hints_tell_what_was_meant() {
         ("SELEC a FROM t", "perhaps SELECT was meant by SELEC"),
         ("SELECT a FROM t ORDER a", "BY is missing behind ORDER"),
         ("SELECT TOP 3 a FROM t", "LIMIT at the end takes the first rows"),
+        ("SELECT a FROM 'my table'", "a table's name stands in `backticks`, and a directory's path has a /"),
         (
-            "SELECT a FROM 'my table'",
+            "SELECT a FROM \"my table\"",
             "a name with other characters than letters, digits and _ stands in `backticks`",
         ),
         ("SELECT a FROM t LEFT s", "JOIN is missing"),
