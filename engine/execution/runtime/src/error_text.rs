@@ -26,11 +26,20 @@ pub fn shortened(text: &str) -> Cow<'_, str> {
     Cow::Owned(cut_within_json(text).unwrap_or_else(|| cut(text, CUT_TO)))
 }
 
+fn condition(text: &str) -> Option<Value> {
+    let json = &text[text.find(CONDITION)? + CONDITION.len() - 1..];
+    serde_json::Deserializer::from_str(json).into_iter().next()?.ok()
+}
+
+/// Whether an error of Spark's dialect is about a value, as a division by zero is: its SQLSTATE has the class 22.
+pub fn is_data_exception(text: &str) -> bool {
+    condition(text).is_some_and(|value| value["state"].as_str().is_some_and(|state| state.starts_with("22")))
+}
+
 /// An error of Spark's dialect as Spark shows it, `[DIVIDE_BY_ZERO] …`; any other as it is.
 pub fn with_plain_condition(text: &str) -> String {
     let plain = || {
-        let json = &text[text.find(CONDITION)? + CONDITION.len() - 1..];
-        let value = serde_json::Deserializer::from_str(json).into_iter::<Value>().next()?.ok()?;
+        let value = condition(text)?;
         Some(format!("[{}] {}", value.get("condition")?.as_str()?, value.get("message")?.as_str()?))
     };
     plain().or_else(|| python_exception(text)).unwrap_or_else(|| text.to_owned())

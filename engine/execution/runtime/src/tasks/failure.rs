@@ -60,6 +60,7 @@ fn kind(error: &DataFusionError) -> Kind {
         DataFusionError::IoError(error) => io_kind(error),
         DataFusionError::ArrowError(error, _) => arrow_kind(error),
         // The same everywhere and always.
+        DataFusionError::Execution(text) if crate::error_text::is_data_exception(text) => Kind::Fatal,
         DataFusionError::Plan(_)
         | DataFusionError::SchemaError(..)
         | DataFusionError::NotImplemented(_)
