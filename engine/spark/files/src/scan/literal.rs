@@ -48,7 +48,11 @@ impl Reader<'_> {
                 }
                 choose_json_options(&mut options, &start)?;
             }
-            Kind::Excel => set_default(&mut options, "inferschema", "true"),
+            Kind::Excel => {
+                for name in ["inferschema", "ignoreleadingwhitespace", "ignoretrailingwhitespace"] {
+                    set_default(&mut options, name, "true");
+                }
+            }
             // A column that only some files have is a column, too.
             _ => set_default(&mut options, "mergeschema", "true"),
         }
