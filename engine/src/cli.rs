@@ -164,7 +164,7 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
             log_to_stderr(&format!("warn,{}=info", driver::progress::LOG));
             firesteel_os::die_with_parent()?;
             let run = driver::run(&launch, |launch, script, attached| {
-                match spark::sql::is_spark(launch, &script) {
+                match spark::sql::is_spark(&launch.conf, &script) {
                     true => Box::pin(spark::sql::run(launch, script, attached)),
                     false => Box::pin(async move {
                         local_executor::start(&launch.application(), &attached)?;
@@ -208,6 +208,15 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
                 Some(cores) => cores.max(1),
                 None => std::thread::available_parallelism()?.get(),
             };
+            let text = firesteel_common::text::decode_read(std::fs::read(&script))
+                .map_err(|error| format!("cannot read {}: {error}", script.display()))?;
+            if spark::sql::is_spark(&conf, &text) {
+                if timings {
+                    return Err("--timings needs the default dialect".into());
+                }
+                runtime(cores)?.block_on(spark::one_process::run(&script, &text, conf, cores, output))?;
+                return Ok(0);
+            }
             let run =
                 local::LocalRun { script, settings, cores, output, scratch: std::env::temp_dir(), registry };
             let durations = runtime(cores)?.block_on(local::run(run))?;

@@ -11,6 +11,7 @@ use crate::sql::cache::{CachedTable, OwnedTable};
 use datafusion::catalog::TableProvider;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SendableRecordBatchStream, SessionStateBuilder};
+use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use firesteel_common::protections::{self, Exposure};
@@ -20,7 +21,7 @@ use firesteel_operators::UpdateOwner;
 use firesteel_runtime::notices::{self, Notices};
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::SplitsHotKeys;
-use firesteel_runtime::settings::{EXCLUDED_RULES, SCHEDULER_POOL};
+use firesteel_runtime::settings::{EXCLUDED_RULES, SCHEDULER_POOL, check_set};
 use firesteel_sources::PlanTarget;
 use firesteel_sources::file_counts::CommittedFiles;
 use firesteel_spark_python::{Environment, Language};
@@ -137,9 +138,19 @@ impl Executors {
 }
 
 /// Also what is misspelt, for the engine to refuse.
-fn is_of_engine(key: &str) -> bool {
+pub(super) fn is_of_engine(key: &str) -> bool {
     let is_ours = key.starts_with("firesteel.") || key.starts_with(settings::DATAFUSION);
     is_ours && settings::find(key).is_none_or(|setting| setting.about().reader != Reader::Submission)
+}
+
+/// The options of statements that `SET` has changed since their session began.
+pub(super) fn changed_options(begun_with: &Settings, settings: &Settings) -> Vec<(String, String)> {
+    let is_option =
+        |key: &str| key.starts_with(settings::DATAFUSION) || [EXCLUDED_RULES, SCHEDULER_POOL].contains(&key);
+    let changed =
+        settings.iter().filter(|(key, value)| is_option(key) && begun_with.get(*key) != Some(value));
+    // Spark's SET keeps the quotes around a value.
+    changed.map(|(key, value)| (key.clone(), value.trim_matches('\'').to_owned())).collect()
 }
 
 impl Engine for Executors {
@@ -171,7 +182,8 @@ impl Engine for Executors {
                 claims: Arc::default(),
                 looping: Arc::default(),
                 pool: None,
-                excluded_rules: None,
+                begun_with: Arc::new(settings.clone()),
+                options: Vec::new(),
                 stores,
             }) as _)
         })
@@ -219,8 +231,9 @@ struct OnExecutors {
     looping: Arc<Mutex<Looping>>,
     /// The scheduler pool that the operation's thread has named.
     pool: Option<String>,
-    /// As the client has set them by now.
-    excluded_rules: Option<String>,
+    begun_with: Arc<Settings>,
+    /// See [`changed_options`].
+    options: Vec<(String, String)>,
     stores: Arc<StoreSettings>,
 }
 
@@ -250,10 +263,10 @@ impl OnExecutors {
     /// With the options of this operation.
     fn session(&self, query: &Query) -> Result<Arc<client::Session>> {
         let mut session = Arc::clone(self.plain_session(query));
-        for (key, value) in [(SCHEDULER_POOL, &self.pool), (EXCLUDED_RULES, &self.excluded_rules)] {
-            if let Some(value) = value {
-                session = Arc::new(session.with_option(key, value)?);
-            }
+        let options = self.options.iter().map(|(key, value)| (key.as_str(), value));
+        for (key, value) in options.chain(self.pool.iter().map(|pool| (SCHEDULER_POOL, pool))) {
+            check_set(key, value).map_err(configuration)?;
+            session = Arc::new(session.with_option(key, value)?);
         }
         Ok(session)
     }
@@ -275,10 +288,8 @@ impl EngineSession for OnExecutors {
 
     fn with_settings(self: Arc<Self>, settings: &Settings) -> Arc<dyn EngineSession> {
         self.stores.follow(settings);
-        match settings.get(EXCLUDED_RULES) {
-            Some(rules) => Arc::new(Self { excluded_rules: Some(rules.clone()), ..Self::clone(&self) }),
-            None => self,
-        }
+        let options = changed_options(&self.begun_with, settings);
+        if options == self.options { self } else { Arc::new(Self { options, ..Self::clone(&self) }) }
     }
 
     fn context(&self) -> &SessionContext {
@@ -406,14 +417,23 @@ impl EngineSession for OnExecutors {
         })
     }
 
+    fn analyze<'a>(&'a self, query: Query, label: &'a str, by_task: bool) -> BoxFuture<'a, Result<String>> {
+        Box::pin(async move {
+            let session = self.session(&query)?;
+            let plan = private_files::carried(with_metrics(query.plan)?, &self.private)?;
+            session.analyze(&plan, &firesteel_common::redacted(label), by_task).await.map_err(external)
+        })
+    }
+
     fn cache(&self, name: &str, query: Query) -> Result<Arc<dyn Cache>> {
         let maker = self.plain_session(&query).context();
-        Ok(Arc::new(Cached(CachedTable::of(
-            name,
-            private_files::carried(with_metrics(query.plan)?, &self.private)?,
-            maker,
-        )?)))
+        cached(name, private_files::carried(with_metrics(query.plan)?, &self.private)?, maker)
     }
+}
+
+/// The rows of a plan, which `maker` computes when they are first read.
+pub(super) fn cached(name: &str, plan: LogicalPlan, maker: &SessionContext) -> Result<Arc<dyn Cache>> {
+    Ok(Arc::new(Cached(CachedTable::of(name, plan, maker)?)))
 }
 
 struct Cached(Arc<OwnedTable>);
@@ -432,7 +452,7 @@ impl Cache for Cached {
     }
 }
 
-fn plan_for_spark(config: &mut SessionConfig) {
+pub(super) fn plan_for_spark(config: &mut SessionConfig) {
     config.set_extension(Arc::new(SplitsHotKeys));
 }
 

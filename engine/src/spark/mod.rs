@@ -8,6 +8,7 @@ mod interpreter;
 mod jar;
 mod job_claims;
 mod jvm_runtime;
+pub mod one_process;
 mod private_files;
 mod progress;
 pub mod python;

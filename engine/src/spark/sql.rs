@@ -8,14 +8,15 @@ use firesteel_common::settings::DIALECT;
 use firesteel_common::{DriverLaunch, ProgramLaunch, gives_access, names_a_secret, pyspark};
 use firesteel_spark_session::{Batches, ScriptFault, ScriptSession};
 use firesteel_spark_tree::Condition;
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::sync::Arc;
 
 /// What `spark-sql --database` sets.
 const DATABASE: &str = "spark.cli.database";
 
-pub fn is_spark(launch: &DriverLaunch, script: &str) -> bool {
-    DIALECT.read(&launch.conf) == Ok(firesteel_common::settings::Dialect::Spark)
+pub fn is_spark(conf: &BTreeMap<String, String>, script: &str) -> bool {
+    DIALECT.read(conf) == Ok(firesteel_common::settings::Dialect::Spark)
         || pyspark::names_spark_dialect(script)
 }
 
@@ -90,7 +91,7 @@ fn unwritten(error: OutputError) -> Condition {
     Condition::new("CANNOT_WRITE_RESULT", "58030", error.to_string())
 }
 
-async fn run_script(
+pub(super) async fn run_script(
     session: &ScriptSession,
     script: &str,
     mut writer: impl Results + 'static,
@@ -105,7 +106,7 @@ async fn run_script(
     session.run(script.to_owned(), show).await
 }
 
-fn error(name: &str, fault: &ScriptFault) -> DriverError {
+pub(super) fn error(name: &str, fault: &ScriptFault) -> DriverError {
     let line = fault.line.map_or_else(String::new, |line| format!(":{line}"));
     let message = fault.condition.to_string();
     DriverError::Dialect(format!("{name}{line}: {}", firesteel_common::redacted(message.trim_end())))

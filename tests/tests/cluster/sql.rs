@@ -386,3 +386,28 @@ fn sorted_rows_come_through_a_small_buffer() {
     let rows = cluster.csv("client", &script, flags.as_flattened());
     assert_eq!(rows.lines().count(), 60_175 + 1);
 }
+
+#[test]
+fn the_engines_options_and_measurements_work_in_sparks_sql() {
+    let cluster = Cluster::start(1, 2);
+    let run = |script: &str| cluster.run(["--dialect", "spark", "-o", "csv", "-e", script]);
+    let query = "SELECT id % 3 AS k, count(*) AS n FROM range(1000) GROUP BY k";
+
+    let measured = run(&format!("EXPLAIN ANALYZE {query}"));
+    assert!(measured.stdout.contains("output_rows=3"), "{}{}", measured.stdout, measured.stderr);
+
+    // The session has begun by then.
+    let changed =
+        run(&format!("SELECT 1; SET datafusion.execution.batch_size = '50'; EXPLAIN ANALYZE {query}"));
+    let has_small_batches = |run: &Run| run.stdout.contains("output_batches=20");
+    assert!(has_small_batches(&changed) && !has_small_batches(&measured), "{}", changed.stdout);
+
+    for (setting, cause) in [
+        ("datafusion.execution.batch_sise = 4", "batch_sise"),
+        ("datafusion.execution.target_partitions = 1", "at least 2 partitions"),
+        ("firesteel.execution.mode = staged", "belongs to the application"),
+    ] {
+        let refused = run(&format!("SELECT 1; SET {setting}; {query}"));
+        assert!(refused.code == 1 && refused.stderr.contains(cause), "{setting}: {}", refused.stderr);
+    }
+}

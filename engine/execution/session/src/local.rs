@@ -4,7 +4,7 @@ use crate::driver::stages::show_plan;
 use crate::error::RunError;
 use crate::output::ResultWriter;
 use crate::session::backend::{Backend, Plans};
-use crate::session::rows::{Output, Outputs};
+use crate::session::rows::{Output, Outputs, outputs};
 use crate::session::{self, Session};
 use crate::sql::cache::{Kept, KeptResult};
 use crate::sql::run::run_script;
@@ -12,10 +12,12 @@ use crate::sql::script;
 use crate::sql::statement::with_planners;
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
+use datafusion::common::internal_err;
 use datafusion::datasource::MemTable;
 use datafusion::error::DataFusionError;
-use datafusion::execution::{SessionState, SessionStateBuilder};
+use datafusion::execution::{SendableRecordBatchStream, SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{ExecutionPlan, collect, collect_partitioned, execute_stream};
 use datafusion::prelude::SessionContext;
 use firesteel_common::OutputFormat;
@@ -29,8 +31,9 @@ use firesteel_runtime::settings::Settings;
 use firesteel_sources::PlanTarget;
 use firesteel_sources::Registry;
 use futures::TryStreamExt;
+use futures::future::BoxFuture;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -150,6 +153,63 @@ impl Backend for LocalBackend {
     }
 }
 
+/// A session whose plans run in this process.
+#[derive(Clone)]
+pub struct LocalSession(Session<LocalBackend>);
+
+impl LocalSession {
+    pub fn new(
+        settings: &Settings,
+        cores: usize,
+        scratch: &Path,
+        registry: &Arc<Registry>,
+    ) -> Result<Self, DataFusionError> {
+        let builder = SessionStateBuilder::new()
+            .with_default_features()
+            .with_config(session::config(settings, cores)?)
+            .with_runtime_env(session::runtime(settings, None, scratch)?);
+        let state = registry.for_planning(with_planners(builder), PlanTarget::ThisProcess).build();
+        let ctx = SessionContext::new_with_state(state);
+        Notices::attach(&ctx, |notice| eprintln!("notice: {notice}"));
+        Ok(Self(Session::new(Arc::default(), ctx, settings.working_directory.clone())))
+    }
+
+    pub fn context(&self) -> &SessionContext {
+        &self.0.ctx
+    }
+
+    pub fn with_option(&self, key: &str, value: &str) -> Result<Self, DataFusionError> {
+        self.0.with_option(key, value).map(Self)
+    }
+
+    /// Returns when the first rows are there. The others come as they are read.
+    pub fn query(
+        self,
+        plan: LogicalPlan,
+    ) -> BoxFuture<'static, Result<SendableRecordBatchStream, DataFusionError>> {
+        let mut rows =
+            outputs(move |outputs| async move { self.0.run(&plan, 0, &outputs).await }).map_err(external);
+        Box::pin(async move {
+            let Some(Output::Schema(schema)) = rows.try_next().await? else {
+                return internal_err!("a query has not begun with its schema");
+            };
+            let batches = rows.try_filter_map(async |output| match output {
+                Output::Schema(_) => Ok(None),
+                Output::Batch(batch) => Ok(Some(batch)),
+            });
+            Ok(Box::pin(RecordBatchStreamAdapter::new(schema, batches)) as _)
+        })
+    }
+
+    pub fn explain<'a>(&'a self, plan: &'a LogicalPlan) -> BoxFuture<'a, Result<Plans, DataFusionError>> {
+        Box::pin(async { self.0.explain(plan).await.map_err(external) })
+    }
+}
+
+fn external(error: RunError) -> DataFusionError {
+    DataFusionError::External(Box::new(error))
+}
+
 /// Runs the script and returns the statements' durations; the error is ready to print.
 pub fn run(run: LocalRun) -> futures::future::LocalBoxFuture<'static, Result<Timings, String>> {
     Box::pin(run_statements(run))
@@ -161,16 +221,9 @@ async fn run_statements(mut run: LocalRun) -> Result<Timings, String> {
     let sql = firesteel_common::text::decode_read(std::fs::read(&run.script))
         .map_err(|e| format!("cannot read {name}: {e}"))?;
     let statements = script::parse(&name, &sql).map_err(|e| e.to_string())?;
-    let runtime = session::runtime(&run.settings, None, &run.scratch).map_err(|e| e.to_string())?;
-    let config = session::config(&run.settings, run.cores).map_err(|e| e.to_string())?;
-    let builder =
-        SessionStateBuilder::new().with_default_features().with_config(config).with_runtime_env(runtime);
-    let state = run.registry.for_planning(with_planners(builder), PlanTarget::ThisProcess).build();
-    let ctx = SessionContext::new_with_state(state);
-    Notices::attach(&ctx, |notice| eprintln!("notice: {notice}"));
-    let backend = Arc::new(LocalBackend::default());
+    let LocalSession(session) = LocalSession::new(&run.settings, run.cores, &run.scratch, &run.registry)
+        .map_err(|e| e.to_string())?;
     let mut writer = ResultWriter::new(io::BufWriter::new(io::stdout()), run.output);
-    let session = Session::new(Arc::clone(&backend), ctx, run.settings.working_directory);
     run_script(&session, &name, statements, &mut writer).await.map_err(|e| e.to_string())?;
-    Ok(std::mem::take(&mut *lock(&backend.timings)))
+    Ok(std::mem::take(&mut *lock(&session.backend.timings)))
 }

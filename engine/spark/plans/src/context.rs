@@ -40,6 +40,11 @@ pub trait ResolverContext: crate::SqlObjects {
     /// A Python function that the session has registered. Those that give tables have names of their own.
     fn function(&self, name: &str, gives_table: bool) -> Option<Arc<PythonFunction>>;
 
+    /// A function with which tests make a task fail or wait, if the engine has it. It gives its first argument.
+    fn test_function(&self, _name: &str) -> Option<Arc<datafusion::logical_expr::ScalarUDF>> {
+        None
+    }
+
     /// Fails if this part of a query depends on an unsupported value of a setting.
     fn check_settings(&self, part: Part<'_>) -> Result<(), Condition>;
 

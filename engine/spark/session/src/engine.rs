@@ -118,6 +118,16 @@ pub trait EngineSession: Send + Sync {
     /// How a plan would run, as text.
     fn explain(&self, query: Query) -> BoxFuture<'_, Result<Explained, DataFusionError>>;
 
+    /// Runs a plan without giving its rows, and returns it as text with what each operator has measured.
+    fn analyze<'a>(
+        &'a self,
+        _query: Query,
+        _label: &'a str,
+        _by_task: bool,
+    ) -> BoxFuture<'a, Result<String, DataFusionError>> {
+        Box::pin(async { datafusion::common::not_impl_err!("EXPLAIN ANALYZE needs executors") })
+    }
+
     /// Keeps a query's rows from the first time that they are read.
     fn cache(&self, name: &str, query: Query) -> Result<Arc<dyn Cache>, DataFusionError>;
 }

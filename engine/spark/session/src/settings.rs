@@ -1,8 +1,11 @@
 //! A session's settings: what clients ask for, set and read.
 
 use crate::extensions::Extensions;
+use datafusion::config::ConfigOptions;
 use firesteel_common::hadoop;
-use firesteel_common::settings::{CONNECTION, EXCLUDED_RULES, Property, STORE, WRITE_ID};
+use firesteel_common::settings::{
+    CONNECTION, DATAFUSION, EXCLUDED_RULES, Property, SCHEDULER_POOL, STORE, WRITE_ID,
+};
 use firesteel_sources::warehouse::{WAREHOUSE_DIR, WarehouseSettings};
 use firesteel_spark_settings::{Setting, release_defaults, warning};
 use firesteel_spark_tree::{Condition, SPARK_VERSION};
@@ -174,7 +177,8 @@ impl Settings {
                 .with("key", format!("\"{key}\"")));
         }
         let name = hadoop::bare_name(key);
-        let is_of_session = [WRITE_ID.about.name, EXCLUDED_RULES.about.name].contains(&key)
+        let is_of_session = [WRITE_ID.about.name, EXCLUDED_RULES.about.name, SCHEDULER_POOL.about.name]
+            .contains(&key)
             || [CONNECTION, STORE].iter().any(|prefix| key.starts_with(prefix))
             || hadoop::is_for_stores(name);
         let is_of_application = OF_APPLICATION.iter().any(|prefix| key.starts_with(prefix))
@@ -201,6 +205,12 @@ fn check(key: &str, value: &str) -> Result<(), Condition> {
         && let Err(refusal) = EXCLUDED_RULES.value(&Property::of(key, value))
     {
         return Err(Condition::new("INVALID_CONF_VALUE.REQUIREMENT", "22022", refusal.to_string()));
+    }
+    if key.starts_with(DATAFUSION)
+        && let Err(refusal) = ConfigOptions::new().set(key, value.trim_matches('\''))
+    {
+        let message = format!("{key}={value}: {}", refusal.message());
+        return Err(Condition::new("INVALID_CONF_VALUE.REQUIREMENT", "22022", message));
     }
     if key.starts_with(STORE)
         && let Err(refusal) = firesteel_common::settings::check(&Property::of(key, value), false)

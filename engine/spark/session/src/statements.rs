@@ -224,6 +224,16 @@ impl StatementContext<'_> {
     /// The engine's plans, under Spark's headings.
     pub fn explain(&self, query: &Relation, mode: &str) -> Result<String, Condition> {
         let query = self.resolve(query)?;
+        if let Some(detail) = mode.strip_prefix("analyze") {
+            let query = self.query(query.plan()?);
+            self.check_runnable()?;
+            self.note_variations(&query.plan)?;
+            let by_task = !detail.is_empty();
+            return self
+                .wait(self.engine.analyze(query, &self.label, by_task))?
+                .map_err(|error| of_engine(&error));
+        }
+
         let plans = self.wait(self.engine.explain(self.query(query.plan()?)))?;
         let plans = plans.map_err(|error| of_engine(&error))?;
         let physical = format!("== Physical Plan ==\n{}\n", plans.physical.trim_end());

@@ -46,6 +46,11 @@ impl Parser<'_> {
             let message = format!("There is no statement {what}.");
             return Err(self.fault("INVALID_STATEMENT_OR_CLAUSE", "42601", message).with("operation", what));
         }
+        if self.sees("COPY") && !self.sees_at(1, "INTO") {
+            return Err(self.unexpected_with(
+                "INSERT OVERWRITE DIRECTORY writes files, INSERT INTO appends to a table, and -o csv prints one file",
+            ));
+        }
         if let Some(statement) = self.grant_statement()? {
             return Ok(statement);
         }
@@ -220,7 +225,13 @@ impl Parser<'_> {
     fn explain(&mut self) -> Result<Statement> {
         self.expect("EXPLAIN")?;
         let modes = ["EXTENDED", "FORMATTED", "CODEGEN", "COST"];
-        let mode = modes.into_iter().find(|mode| self.take(mode)).unwrap_or("SIMPLE");
+        // Spark only has EXPLAIN of the statement ANALYZE TABLE.
+        let measures = !self.sees_any_at(1, &["TABLE", "TABLES"]) && self.take("ANALYZE");
+        let mode = match measures {
+            true if self.take("VERBOSE") => "ANALYZE VERBOSE",
+            true => "ANALYZE",
+            false => modes.into_iter().find(|mode| self.take(mode)).unwrap_or("SIMPLE"),
+        };
         if self.sees("LOGICAL") {
             let message = "EXPLAIN LOGICAL is not valid. EXPLAIN EXTENDED shows logical plans.";
             return Err(self

@@ -10,7 +10,7 @@ use crate::driver::progress::ProgressBoard;
 use crate::driver::{Attached, wait_for_stop};
 use crate::error::RunError;
 use crate::launch::LaunchError;
-use crate::session::{self, backend::Plans};
+use crate::session::{self, backend::Backend, backend::Plans};
 use crate::sql::run::run_job;
 use crate::sql::script::{self, Parsed, ScriptStatement, SyntaxError};
 use datafusion::error::DataFusionError;
@@ -260,6 +260,25 @@ impl Session {
     /// The plans of a query as it would run.
     pub fn explain<'a>(&'a self, plan: &'a LogicalPlan) -> BoxFuture<'a, Result<Plans, ClientError>> {
         Box::pin(async { Ok(self.session.explain(plan).await?) })
+    }
+
+    /// Runs a query without giving its rows, and returns its plan with what each operator has measured.
+    #[doc(hidden)]
+    pub fn analyze<'a>(
+        &'a self,
+        plan: &'a LogicalPlan,
+        title: &'a str,
+        by_task: bool,
+    ) -> BoxFuture<'a, Result<String, ClientError>> {
+        Box::pin(async move {
+            let (session, job) = (&self.session, self.shared.job(title));
+            session.backend.job_started(job);
+            let mut under_way = UnderWay::new(session, job);
+            let measured = session.analyze(plan, job, by_task).await;
+            under_way.is_over();
+            session.backend.job_ended(job, 0, measured.as_ref().err().map(ToString::to_string).as_deref());
+            Ok(measured?.unwrap_or_default())
+        })
     }
 
     /// Runs one statement, of any kind that a script may hold, and returns its rows. Several may run at once.

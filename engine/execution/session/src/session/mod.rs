@@ -118,7 +118,7 @@ impl<B: Backend> Session<B> {
     }
 
     /// Again when it has failed because a cached table got lost.
-    async fn run(&self, query: &LogicalPlan, job: u32, outputs: &Outputs) -> Result<(), RunError> {
+    pub(crate) async fn run(&self, query: &LogicalPlan, job: u32, outputs: &Outputs) -> Result<(), RunError> {
         self.look_again();
         let query = &*bind(&self.ctx.state(), query).await?;
         let mut reading = Reading::of(query)?;

@@ -34,6 +34,9 @@ impl Resolver<'_> {
         };
         // No registered function hides one with this prefix.
         let lower = name.strip_prefix("builtin.").unwrap_or(name).to_lowercase();
+        if let Some(function) = self.catalog.test_function(&lower) {
+            return self.test_call(&function, arguments, names);
+        }
         let kind = functions::kind(&lower).ok_or_else(|| functions::unresolved(name))?;
         let arguments = &*super::named::positional(&lower, arguments)?;
         match (kind, &over) {
@@ -144,6 +147,29 @@ impl Resolver<'_> {
             }
         }
         Ok(values)
+    }
+
+    /// A call of [`crate::ResolverContext::test_function`], whose counts are of the type `BIGINT`.
+    fn test_call(
+        &mut self,
+        function: &datafusion::logical_expr::ScalarUDF,
+        arguments: &[Expression],
+        names: Names<'_>,
+    ) -> Result<Value> {
+        let values = self.arguments(arguments, names)?;
+        let shown = call_text(function.name(), &values, false);
+        let Ok([value, second, mut third]) = <[_; 3]>::try_from(Vec::from_iter(typed(values))) else {
+            return Err(Fault::new(
+                "WRONG_NUM_ARGS.WITHOUT_SUGGESTION",
+                "42605",
+                format!("{shown} needs three arguments"),
+            ));
+        };
+        if third.data_type == DataType::Integer {
+            third = self.cast(third, &DataType::Long)?;
+        }
+        let expr = function.call(vec![value.expr, second.expr, third.expr]);
+        Ok(Value::new(functions::Typed { expr, ..value }, shown))
     }
 
     /// The schema that Spark takes for the one argument of `to_avro`.

@@ -13,7 +13,8 @@ use crate::ml::InSession;
 use crate::session::Registered;
 use crate::session_cache::{FrameCaches, Subject};
 use arrow::array::RecordBatch;
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::execution::FunctionRegistry;
+use datafusion::logical_expr::{LogicalPlan, ScalarUDF};
 use firesteel_sources::authorization::Privilege;
 use firesteel_sources::catalog::{DEFAULT_CATALOG, TableKind, ViewDefinition};
 use firesteel_sources::format::PREDICATES;
@@ -203,6 +204,10 @@ impl ResolverContext for Names<'_> {
         self.binding.note_object(DefinitionId::Python(Arc::clone(&function)));
         self.uses.borrow_mut().temporary.get_or_insert_with(|| ("function", name.to_owned()));
         Some(function)
+    }
+
+    fn test_function(&self, name: &str) -> Option<Arc<ScalarUDF>> {
+        name.starts_with("test_").then(|| self.cx.engine.context().udf(name).ok())?
     }
 
     fn check_settings(&self, part: plans::Part<'_>) -> Result<(), Condition> {

@@ -30,6 +30,10 @@ fn hints_tell_what_was_meant() {
             "SELECT a FROM \"my table\"",
             "a name with other characters than letters, digits and _ stands in `backticks`",
         ),
+        (
+            "COPY t TO 'out/'",
+            "INSERT OVERWRITE DIRECTORY writes files, INSERT INTO appends to a table, and -o csv prints one file",
+        ),
         ("SELECT a FROM t LEFT s", "JOIN is missing"),
     ] {
         let fault = parse_statement(text).expect_err(text);
