@@ -24,6 +24,8 @@ def answer(connection: duckdb.DuckDBPyConnection, query: str) -> Answer:
 def main() -> None:
     connection = duckdb.connect(config={"threads": 1, "memory_limit": "1GB", "temp_directory": ""})
     connection.execute("SET TimeZone = 'UTC'")
+    # In DuckDB 2.0.1, this optimizer can drop the LIMIT of a sort above a join.
+    connection.execute("SET disabled_optimizers = 'statistics_propagation'")
     # It would be written where answers are.
     connection.execute("SET enable_progress_bar = false")
     for line in sys.stdin:

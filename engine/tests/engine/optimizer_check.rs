@@ -8,7 +8,7 @@ use arrow::array::RecordBatch;
 use arrow::util::display::{ArrayFormatter, FormatOptions};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::Transformed;
-use datafusion::error::{DataFusionError, Result};
+use datafusion::error::Result;
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::extract_equijoin_predicate::ExtractEquijoinPredicate;
@@ -17,20 +17,18 @@ use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::topk_aggregation::TopKAggregation;
 use datafusion::physical_plan::{ExecutionPlan, collect, displayable};
-use datafusion::prelude::SessionContext;
 use firesteel_common::settings::Rule;
 use firesteel_engine::local::ready;
 use firesteel_engine::registry::registry;
 use firesteel_engine::rules::{optimizer_rules, physical_rules};
 use firesteel_engine::session::config;
 use firesteel_engine::settings::Settings;
-use firesteel_engine::sql::script::{Parsed, parse};
-use firesteel_engine::sql::statement::{logical_plan, with_planners};
+use firesteel_engine::sql::statement::with_planners;
 use firesteel_judge::choices::Choices;
+use firesteel_judge::nested::nested_table;
 use firesteel_judge::repeated::repeating;
-use firesteel_judge::rewritten::{Dialect, Rewritable, rewritable};
+use firesteel_judge::rewritten::{Rewritable, rewritable};
 use firesteel_judge::shrink::{is_simpler, simpler};
-use firesteel_judge::spark_rewritten::spark_table;
 use firesteel_judge::tables::{Format, Source, Table, tables};
 use firesteel_runtime::plans::optimized::{Sharing, optimized};
 use firesteel_runtime::plans::rules::Rule as PhysicalRule;
@@ -40,8 +38,6 @@ use firesteel_spark_session::{ScriptSession, StatementContext};
 use firesteel_spark_sql::parse_statement;
 use firesteel_spark_tree::Statement;
 use futures::FutureExt;
-use parquet::arrow::ArrowWriter;
-use parquet::file::properties::WriterProperties;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::ops::Range;
@@ -222,12 +218,6 @@ fn session(way: Way, rules: &Rules) -> SessionState {
     builder.with_optimizer_rules(rules.logical).with_physical_optimizer_rules(rules.physical).build()
 }
 
-async fn plan(state: &SessionState, sql: &str) -> Result<LogicalPlan> {
-    let mut statements = parse("query.sql", sql).map_err(|error| DataFusionError::Plan(error.to_string()))?;
-    let Parsed::Sql(statement) = statements.remove(0).parsed else { panic!("{sql}") };
-    logical_plan(state, statement).await
-}
-
 async fn batches(state: &SessionState, plan: &LogicalPlan) -> Result<Vec<RecordBatch>> {
     collect(ready(state, plan).await?, state.task_ctx()).await
 }
@@ -279,7 +269,7 @@ impl Database {
         let directory = tempfile::tempdir().unwrap();
         let ways = [PLAIN].into_iter().chain(OTHER_WAYS);
         let sessions = Vec::from_iter(ways.map(|way| (way, session(way, rules))));
-        let writer = session(Way { is_optimized: true, partitions: 1 }, &Rules::all());
+        let mut statements = vec![nested_table(seed)];
 
         for table in &tables {
             for (name, source) in table.files() {
@@ -287,32 +277,21 @@ impl Database {
                 fs::create_dir_all(path.parent().unwrap()).unwrap();
                 let bytes = match source {
                     Source::Text(text) => text.into_bytes(),
-                    Source::Query(sql) => parquet_file(&writer, &sql, table.row_group as usize).await,
+                    Source::Parquet(bytes) => bytes,
                     Source::Rows(_) => unreachable!("these tables have no layout"),
                 };
                 fs::write(path, bytes).unwrap();
             }
-
-            let create = table.external(directory.path().to_str().unwrap());
-            for (_, state) in &sessions {
-                SessionContext::new_with_state(state.clone()).sql(&create).await.unwrap();
-            }
+            statements.push(table.view(directory.path().to_str().unwrap()));
         }
 
         let spark = start_application(directory.path());
-        let create = spark_table(seed);
-        let run = move |cx: &StatementContext<'_>, _: &_| cx.execute(parse_statement(&create)?).map(drop);
-        spark.on_executors(String::new(), run).await.unwrap();
+        spark.run(statements.join(";"), |_, _| Ok(())).await.unwrap();
         Self { tables, sessions, spark, _directory: directory }
     }
 
     /// Planning up to the analyzer is the same for all ways.
-    async fn plan(&self, dialect: Dialect, sql: &str) -> std::result::Result<LogicalPlan, String> {
-        if dialect == Dialect::Default {
-            let planned = AssertUnwindSafe(plan(self.session(PLAIN), sql)).catch_unwind().await;
-            return planned.map_err(|_| PANIC.to_owned())?.map_err(|error| error.to_string());
-        }
-
+    async fn plan(&self, sql: &str) -> std::result::Result<LogicalPlan, String> {
         let (sender, receiver) = mpsc::channel();
         let statement = parse_statement(sql).map_err(|error| error.to_string())?;
         let resolve = move |cx: &StatementContext<'_>, _: &_| {
@@ -330,7 +309,7 @@ impl Database {
     /// With `only`, it looks for that symptom alone.
     async fn check(&self, case: &Rewritable, only: Option<Symptom>) -> Verdict {
         let in_order = |rows| if case.is_ordered { rows } else { sorted(rows) };
-        let plan = self.plan(case.dialect, &case.query).await;
+        let plan = self.plan(&case.query).await;
         let expected = match outcome(self.session(PLAIN), &plan).await {
             Ok(rows) => in_order(rows),
             // Users have the rules, so only a panic with them counts.
@@ -354,7 +333,7 @@ impl Database {
         let Some(partitions) = &case.partitions else { return Verdict::Same };
         let mut rows = Vec::new();
         for sql in partitions {
-            match outcome(self.session(OPTIMIZED), &self.plan(case.dialect, sql).await).await {
+            match outcome(self.session(OPTIMIZED), &self.plan(sql).await).await {
                 Ok(part) => rows.extend(part),
                 Err(error) => return Verdict::NoAnswer(error),
             }
@@ -401,7 +380,7 @@ impl Database {
 
     /// The optional rules without each of which a query gives the plain rows.
     async fn culprits(&self, case: &Rewritable, way: Way, rules: &Rules) -> Vec<String> {
-        let plan = self.plan(case.dialect, &case.query).await;
+        let plan = self.plan(&case.query).await;
         let expected = outcome(self.session(PLAIN), &plan).await.map(sorted);
 
         let mut culprits = Vec::new();
@@ -421,17 +400,6 @@ impl Database {
 fn both(expected: &[String], found: &[String]) -> String {
     let shown = |rows: &[String]| format!("{} rows: {}", rows.len(), rows[..rows.len().min(30)].join(", "));
     format!("expected {}\nfound    {}", shown(expected), shown(found))
-}
-
-async fn parquet_file(state: &SessionState, sql: &str, row_group: usize) -> Vec<u8> {
-    let rows = ready(state, &plan(state, sql).await.unwrap()).await.unwrap();
-    let properties = WriterProperties::builder().set_max_row_group_row_count(Some(row_group)).build();
-
-    let mut writer = ArrowWriter::try_new(Vec::new(), rows.schema(), Some(properties)).unwrap();
-    for batch in collect(rows, state.task_ctx()).await.unwrap() {
-        writer.write(&batch).unwrap();
-    }
-    writer.into_inner().unwrap()
 }
 
 fn choices(seed: u64, number: u64) -> Choices {
@@ -490,7 +458,7 @@ fn random_queries_give_the_same_rows_with_and_without_rules() {
                 println!("seed {seed}, query {number}: {symptom:?}, not without {culprits:?}");
                 println!("{}\n{text}\n", case.query);
                 if let Symptom::Rows(way) = symptom {
-                    let plan = database.plan(case.dialect, &case.query).await.unwrap();
+                    let plan = database.plan(&case.query).await.unwrap();
                     let plan = ready(database.session(way), &plan).await.unwrap();
                     println!("{}", displayable(plan.as_ref()).indent(true));
                 }
@@ -526,7 +494,7 @@ fn fused_groupings_and_pruned_partitions_give_the_same_rows() {
                     }
                     Verdict::NoAnswer(error) => println!("seed {seed}: {error}"),
                     Verdict::Same => {
-                        let plan = database.plan(case.dialect, &case.query).await.unwrap();
+                        let plan = database.plan(&case.query).await.unwrap();
                         let improved = optimized(database.session(OPTIMIZED), &plan, Sharing::On, None).await;
                         applied.extend(improved.unwrap().rules);
                     }
@@ -555,7 +523,7 @@ fn datafusions_own_rules_are_found_to_be_wrong() {
 
     block_on(async move {
         assert!(finds_wrong_rows(&unmasked, 1, |sql| sql.matches(" IN (").count() > 1).await);
-        assert!(finds_wrong_rows(&unlimited, 7, |sql| sql.contains("OVER") && sql.contains("LIMIT")).await);
+        assert!(finds_wrong_rows(&unlimited, 12, |sql| sql.contains("OVER") && sql.contains("LIMIT")).await);
     });
 }
 
@@ -563,14 +531,13 @@ fn datafusions_own_rules_are_found_to_be_wrong() {
 fn a_limit_keeps_its_sort_when_the_keys_are_not_selected() {
     const FIRST: &str = "SELECT min(id) FROM t0 WHERE k = (SELECT min(k) FROM t0)";
     const RANKED: &str =
-        "SELECT id, rank() OVER (PARTITION BY k ORDER BY id) AS r FROM t0 ORDER BY k, id LIMIT 1";
+        "SELECT id, rank() OVER (PARTITION BY k ORDER BY id) AS r FROM t0 ORDER BY k NULLS LAST, id LIMIT 1";
     block_on(async {
         for seed in [1010, 1013] {
             let database = Database::new(seed, &Rules::all()).await;
-            let first = database.plan(Dialect::Default, FIRST).await;
+            let first = database.plan(FIRST).await;
             let expected = outcome(database.session(PLAIN), &first).await.unwrap();
-            let ranked =
-                database.plan(Dialect::Default, &format!("SELECT * FROM ({RANKED}) t ORDER BY 1, 2")).await;
+            let ranked = database.plan(&format!("SELECT * FROM ({RANKED}) t ORDER BY 1, 2")).await;
             for (way, state) in &database.sessions {
                 let found = outcome(state, &ranked).await;
                 assert_eq!(found, Ok(vec![format!("{}|1", expected[0])]), "seed {seed}, {way:?}");
@@ -584,14 +551,14 @@ fn a_limit_keeps_its_sort_when_the_keys_are_not_selected() {
 fn queries_that_once_differed_give_the_same_rows() {
     let found = [
         (10017, "SELECT count(*) FILTER (WHERE c = 0) FROM (SELECT count(*) AS c FROM t0) r"),
-        (10017, "SELECT last_value(k ORDER BY id) FROM (SELECT * FROM t0 ORDER BY id LIMIT 12) s"),
+        (10017, "SELECT max_by(k, id) FROM (SELECT * FROM t0 ORDER BY id LIMIT 12) s"),
         (
             10017,
             "SELECT count(*) FROM (SELECT DISTINCT id FROM (SELECT id, row_number() OVER (PARTITION BY id ORDER BY id) AS n FROM t0) r WHERE n <= 2 LIMIT 3) d",
         ),
         (
             10267,
-            "SELECT id FROM t0 WHERE s ~ '^[0-9]+$' AND CAST(s AS INT) > 9 AND (id = 0 OR CAST(s AS INT) < 99)",
+            "SELECT id FROM t0 WHERE s RLIKE '^[0-9]+$' AND CAST(s AS INT) > 9 AND (id = 0 OR CAST(s AS INT) < 99)",
         ),
         (12058, "SELECT id FROM t0 WHERE k <> 0 AND 12 / k > 2"),
         (
@@ -602,9 +569,9 @@ fn queries_that_once_differed_give_the_same_rows() {
             12174,
             "SELECT count(*) OVER (ORDER BY a.n RANGE BETWEEN 9 PRECEDING AND 1 PRECEDING) FROM t0 a, t0 b",
         ),
-        (12174, "SELECT id FROM t0 WHERE 'a' ~ '^[0-9]+$' AND CAST('a' AS BIGINT) > 9"),
-        (20350, "SELECT max(b) FROM (SELECT DISTINCT ON (id) id AS b FROM t2 ORDER BY id) r GROUP BY b"),
-        (20450, "SELECT (SELECT CAST([] AS BIGINT[]) FROM t0 WHERE k > 99 LIMIT 1) AS c FROM t1"),
+        (12174, "SELECT id FROM t0 WHERE 'a' RLIKE '^[0-9]+$' AND CAST('a' AS BIGINT) > 9"),
+        (20350, "SELECT max(b) FROM (SELECT DISTINCT id AS b FROM t2 ORDER BY b) r GROUP BY b"),
+        (20450, "SELECT (SELECT CAST(array() AS ARRAY<BIGINT>) FROM t0 WHERE k > 99 LIMIT 1) AS c FROM t1"),
         (
             22276,
             "SELECT a.id FROM (VALUES (1)) one LEFT JOIN t1 a ON true JOIN t0 b ON a.k IS NOT DISTINCT FROM b.k \
@@ -623,7 +590,7 @@ fn queries_that_once_differed_give_the_same_rows() {
         (
             33665,
             "SELECT s, count(*), max(c) FROM \
-             (SELECT s, string_agg(s, ',' ORDER BY s DESC) AS c FROM t0 GROUP BY CUBE (s)) r GROUP BY s",
+             (SELECT s, string_agg(s, ',') WITHIN GROUP (ORDER BY s DESC) AS c FROM t0 GROUP BY CUBE (s)) r GROUP BY s",
         ),
         (
             33665,
@@ -632,26 +599,21 @@ fn queries_that_once_differed_give_the_same_rows() {
         ),
         (
             34161,
-            "SELECT sum(a), sum(q) FROM (SELECT a, (a + b) / a AS q FROM \
-             (SELECT DISTINCT ON (id) id AS a, id AS b FROM t0 ORDER BY id) r WHERE a <> 0) g",
+            "SELECT sum(a), sum(q) FROM (SELECT a, (a + b) div a AS q FROM \
+             (SELECT DISTINCT id AS a, id AS b FROM t0 ORDER BY a) r WHERE a <> 0) g",
         ),
-        (36160, "SELECT id FROM t0 WHERE id > 0 AND 'a' ~ '^[0-9]+$' AND CAST('a' AS BIGINT) > 9"),
+        (36160, "SELECT id FROM t0 WHERE id > 0 AND 'a' RLIKE '^[0-9]+$' AND CAST('a' AS BIGINT) > 9"),
         (
             36160,
             "SELECT a.id FROM t0 a JOIN (VALUES (0)) r(c) \
-             ON a.id IS NOT DISTINCT FROM r.c AND ('a' ~ '^[0-9]+$' AND CAST('a' AS BIGINT) > 9)",
+             ON a.id IS NOT DISTINCT FROM r.c AND ('a' RLIKE '^[0-9]+$' AND CAST('a' AS BIGINT) > 9)",
         ),
-        (12105, "SELECT last_value(k ORDER BY id) FROM (SELECT * FROM t1 ORDER BY id LIMIT 11) s"),
+        (12105, "SELECT max_by(k, id) FROM (SELECT * FROM t1 ORDER BY id LIMIT 11) s"),
     ];
     block_on(async move {
         for (seed, query) in found {
             let database = Database::new(seed, &Rules::all()).await;
-            let case = Rewritable {
-                query: query.to_owned(),
-                dialect: Dialect::Default,
-                is_ordered: false,
-                partitions: None,
-            };
+            let case = Rewritable { query: query.to_owned(), is_ordered: false, partitions: None };
             match database.check(&case, None).await {
                 Verdict::Same => {}
                 Verdict::NoAnswer(text) | Verdict::Different(_, text) => panic!("{query}: {text}"),

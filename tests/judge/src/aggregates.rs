@@ -2,11 +2,21 @@
 
 use crate::queries::named;
 use crate::relation::{Generator, Query};
-use crate::sql::{Sql, sql};
+use crate::sql::{Sql, sql, sql_in};
 use crate::types::Type::{self, Bool, Date, Decimal, Double, Instant, Int, List, Text, Timestamp};
 
-/// An aggregate and the type that it takes.
+/// An aggregate as DuckDB spells it, and the type that it takes.
 pub struct Aggregate(pub &'static str, pub Option<Type>);
+
+/// Spark's spelling of the aggregates that order their input.
+const ORDERED: [(&str, &str); 3] = [
+    ("string_agg({}, ',' ORDER BY {})~", "string_agg({}, ',') WITHIN GROUP (ORDER BY {})~"),
+    ("string_agg({}, ',' ORDER BY {} DESC)~", "string_agg({}, ',') WITHIN GROUP (ORDER BY {} DESC)~"),
+    (
+        "array_agg(coalesce({}, 0) ORDER BY coalesce({}, 0))~",
+        "CASE WHEN count(*)~ > 0 THEN array_sort(array_agg(coalesce({}, 0L))~) END",
+    ),
+];
 
 /// Averages are cut to quarters: sums of them would depend on their order.
 const INT: &[Aggregate] = &[
@@ -110,12 +120,11 @@ impl Generator<'_> {
                 columns.push(kind);
             }
         }
-        let having = if self.choices.chance(15) {
+        let condition = self.choices.chance(15).then(|| {
             let kind = self.some_type();
-            sql(" HAVING {} > {}", &[self.aggregate(kind), self.literal(kind)])
-        } else {
-            "".into()
-        };
+            sql("{} > {}", &[self.aggregate(kind), self.literal(kind)])
+        });
+        let having = having(condition, is_plain);
         self.scopes.pop();
         let key = (is_plain && wanted.is_none()).then(|| (0..keys.len()).collect());
         let text = sql("SELECT {} FROM {}{}{}{}", &[named(&items), from, filter, group, having]);
@@ -157,14 +166,25 @@ impl Generator<'_> {
     }
 }
 
+/// ` HAVING …`. Over no rows, Spark's grouping sets give no row, and DuckDB's give one for the empty set.
+pub fn having(condition: Option<Sql>, is_plain: bool) -> Sql {
+    match (condition, is_plain) {
+        (None, true) => "".into(),
+        (None, false) => Sql::differing("", " HAVING count(*) > 0"),
+        (Some(condition), true) => sql(" HAVING {}", &[condition]),
+        (Some(condition), false) => sql_in(" HAVING {}", " HAVING count(*) > 0 AND {}", &[condition]),
+    }
+}
+
 /// An aggregate of its argument. What belongs to the function itself, as FILTER and OVER do, takes the place of `~`.
 pub fn call(form: &str, argument: Option<Sql>, suffix: &Sql) -> Sql {
-    let fill = |argument: Option<&str>, suffix: &str| {
+    let in_spark = ORDERED.iter().find(|(own, _)| *own == form).map_or(form, |(_, spark)| spark);
+    let fill = |form: &str, argument: Option<&str>, suffix: &str| {
         form.replace('~', suffix).replace("{}", argument.unwrap_or_default())
     };
     let argument = argument.as_ref();
     Sql::differing(
-        fill(argument.map(|a| a.firesteel.as_str()), &suffix.firesteel),
-        fill(argument.map(|a| a.duckdb.as_str()), &suffix.duckdb),
+        fill(in_spark, argument.map(|a| a.firesteel.as_str()), &suffix.firesteel),
+        fill(form, argument.map(|a| a.duckdb.as_str()), &suffix.duckdb),
     )
 }

@@ -21,24 +21,23 @@ const INT: &[Form] = &[
     both("({} - {})", &[Int, Int]),
     both("({} % 1009 * ({} % 1009))", &[Int, Int]),
     both("({} % 3)", &[Int]),
-    differing("({} / 4)", "({} // 4)", &[Int]),
+    differing("({} div 4)", "({} // 4)", &[Int]),
     both("abs({})", &[Int]),
     both("(- {})", &[Int]),
     both("greatest({}, {})", &[Int, Int]),
     both("least({}, {})", &[Int, Int]),
     both("length({})", &[Text]),
-    both("strpos({}, 'b')", &[Text]),
+    both("instr({}, 'b')", &[Text]),
     both("CAST({} AS BIGINT)", &[Bool]),
     both("CAST(floor({}) AS BIGINT)", &[Double]),
     both("CAST(extract(year FROM {}) AS BIGINT)", &[Date]),
     both("CAST(extract(doy FROM {}) AS BIGINT)", &[Date]),
-    both("CAST(extract(dow FROM {}) AS BIGINT)", &[Timestamp]),
+    differing("(dayofweek({}) - 1)", "dayofweek({})", &[Timestamp]),
     both("CAST(extract(minute FROM {}) AS BIGINT)", &[Timestamp]),
     both("CAST(extract(hour FROM {}) AS BIGINT)", &[Instant]),
-    // Lengths and places have no sign here, and so divide as decimals do.
-    both("CAST(array_length({}) AS BIGINT)", &[List]),
-    both("({})[1]", &[List]),
-    both("CAST(array_position({}, 2) AS BIGINT)", &[List]),
+    differing("size({})", "len({})", &[List]),
+    differing("try_element_at({}, 1)", "({})[1]", &[List]),
+    differing("nullif(array_position({}, 2), 0)", "array_position({}, 2)", &[List]),
 ];
 
 const TEXT: &[Form] = &[
@@ -52,14 +51,14 @@ const TEXT: &[Form] = &[
     both("replace({}, 'a', 'bb')", &[Text]),
     both("reverse({})", &[Text]),
     both("trim({})", &[Text]),
-    both("concat({}, '-', {})", &[Text, Text]),
+    differing("concat({}, '-', {})", "({} || '-' || {})", &[Text, Text]),
     both("lpad({}, 3, '*')", &[Text]),
     both("split_part({}, 'b', 1)", &[Text]),
-    both("CAST({} AS VARCHAR)", &[Int]),
-    both("CAST({} AS VARCHAR)", &[Date]),
-    both("CAST({} AS VARCHAR)", &[Bool]),
+    both("CAST({} AS STRING)", &[Int]),
+    both("CAST({} AS STRING)", &[Date]),
+    both("CAST({} AS STRING)", &[Bool]),
     both("greatest({}, {})", &[Text, Text]),
-    both("array_to_string({}, '-')", &[List]),
+    differing("array_join({}, '-')", "array_to_string({}, '-')", &[List]),
 ];
 
 /// No product and no minus sign: they make a negative zero, which is another value than zero in DataFusion.
@@ -67,7 +66,7 @@ const DOUBLE: &[Form] = &[
     both("({} + {})", &[Double, Double]),
     both("({} - {})", &[Double, Double]),
     both("abs({})", &[Double]),
-    both("floor({})", &[Double]),
+    both("CAST(floor({}) AS DOUBLE)", &[Double]),
     both("CAST({} AS DOUBLE)", &[Int]),
     both("least({}, {})", &[Double, Double]),
 ];
@@ -91,26 +90,34 @@ const DATE: &[Form] = &[
 const TIMESTAMP: &[Form] = &[
     both("({} + INTERVAL '90 minutes')", &[Timestamp]),
     both("({} - INTERVAL '1 month')", &[Timestamp]),
-    both("date_trunc('hour', {})", &[Timestamp]),
-    both("CAST({} AS TIMESTAMP)", &[Date]),
+    differing("CAST(date_trunc('hour', {}) AS TIMESTAMP_NTZ)", "date_trunc('hour', {})", &[Timestamp]),
+    differing("CAST({} AS TIMESTAMP_NTZ)", "CAST({} AS TIMESTAMP)", &[Date]),
 ];
 
 const INSTANT: &[Form] = &[
     both("({} + INTERVAL '90 minutes')", &[Instant]),
-    both("CAST({} AS TIMESTAMP WITH TIME ZONE)", &[Timestamp]),
-    // The value would keep its zone here, and DuckDB's has the session's.
-    both("CAST(({} AT TIME ZONE 'America/New_York') AS TIMESTAMP WITH TIME ZONE)", &[Timestamp]),
+    differing("CAST({} AS TIMESTAMP)", "CAST({} AS TIMESTAMPTZ)", &[Timestamp]),
+    differing(
+        "CAST(convert_timezone('America/New_York', 'UTC', {}) AS TIMESTAMP)",
+        "({} AT TIME ZONE 'America/New_York')",
+        &[Timestamp],
+    ),
     both("least({}, {})", &[Instant, Instant]),
 ];
 
 const LIST: &[Form] = &[
-    both(
+    differing(
+        "concat(coalesce({}, CAST(array() AS ARRAY<BIGINT>)), coalesce({}, array(1L)))",
         "array_concat(coalesce({}, CAST([] AS BIGINT[])), coalesce({}, CAST([1] AS BIGINT[])))",
         &[List, List],
     ),
-    both("array_append(coalesce({}, CAST([] AS BIGINT[])), coalesce({}, 0))", &[List, Int]),
+    differing(
+        "array_append(coalesce({}, CAST(array() AS ARRAY<BIGINT>)), coalesce({}, 0L))",
+        "array_append(coalesce({}, CAST([] AS BIGINT[])), coalesce({}, 0))",
+        &[List, Int],
+    ),
     both("array_sort({})", &[List]),
-    both("array_slice({}, 1, 2)", &[List]),
+    differing("slice({}, 1, 2)", "array_slice({}, 1, 2)", &[List]),
     both("array_sort(array_distinct({}))", &[List]),
 ];
 
@@ -170,7 +177,7 @@ impl Generator<'_> {
 
     pub fn literal(&mut self, kind: Type) -> Sql {
         if self.choices.chance(6) {
-            return format!("CAST(NULL AS {})", kind.name()).into();
+            return kind.cast("NULL".into());
         }
         kind.literal(&kind.value(&mut self.choices))
     }

@@ -1,4 +1,4 @@
-//! Random tables and SQL statements whose rows have one right answer, in the words of Firesteel and of DuckDB.
+//! Random tables and SQL statements whose rows have one right answer, in Spark's SQL and in DuckDB's.
 //!
 //! Everything follows from a list of choices (`choices.rs`): a seed makes one, and a shorter list makes a smaller statement that is
 //! as valid. So what differs between two engines is shrunk (`shrink.rs`) without knowing anything about SQL.
@@ -8,13 +8,14 @@ pub mod choices;
 mod expressions;
 mod joins;
 pub mod keyed;
+pub mod nested;
+mod parquet;
 mod predicates;
 mod queries;
 mod relation;
 pub mod repeated;
 pub mod rewritten;
 pub mod shrink;
-pub mod spark_rewritten;
 pub mod sql;
 mod subqueries;
 pub mod tables;

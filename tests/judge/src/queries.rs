@@ -33,20 +33,22 @@ impl Statement {
     /// Its text; what it writes lies below `place`.
     pub fn text(&self, place: &str) -> Sql {
         let without_empty = self.write.as_ref().is_some_and(Write::loses_empty_texts);
-        let column =
-            |(i, kind): (usize, &Type)| format!("{} AS c{i}", kind.shown(&format!("c{i}"), without_empty));
-        let columns: Vec<String> = self.columns.iter().enumerate().map(column).collect();
-        let (columns, order) = (columns.join(", "), self.order.clone().unwrap_or_default());
-        let whole = |with: &str, from: &str| format!("{with}SELECT {columns} FROM {from}{order}");
-        let direct = |with: &str, query: &str| whole(with, &format!("({query}) q"));
+        let column = |(i, kind): (usize, &Type)| kind.shown(&format!("c{i}"), without_empty);
+        let columns = named(&Vec::from_iter(self.columns.iter().enumerate().map(column)));
+        let order = Sql::from(self.order.as_deref().unwrap_or_default());
+        let whole = |with: Sql, from: Sql| {
+            sql("{}SELECT {} FROM {}{}", &[with, columns.clone(), from, order.clone()])
+        };
+        let direct = whole(self.with.clone(), sql("({}) q", std::slice::from_ref(&self.query)));
         let firesteel = match &self.write {
-            None => direct(&self.with.firesteel, &self.query.firesteel),
+            None => direct.firesteel,
             Some(write) => {
-                let query = format!("{}{}", self.with.firesteel, self.query.firesteel);
-                write.statements(&query, &self.columns, place) + &whole("", "written")
+                let statements =
+                    write.statements(&self.with.firesteel, &self.query.firesteel, &self.columns, place);
+                statements + &whole("".into(), "written".into()).firesteel
             }
         };
-        Sql::differing(self.settings.clone() + &firesteel, direct(&self.with.duckdb, &self.query.duckdb))
+        Sql::differing(self.settings.clone() + &firesteel, direct.duckdb)
     }
 
     /// The statement whose result is this one's plan, and which writes nothing.

@@ -3,7 +3,7 @@
 
 use crate::choices::Choices;
 use crate::relation::{Generator, Query, Relation};
-use crate::rewritten::{Dialect, Rewritable};
+use crate::rewritten::Rewritable;
 use crate::tables::Table;
 use crate::types::Type::Int;
 
@@ -18,7 +18,7 @@ const AGGREGATES: [&str; 9] = [
     "count(DISTINCT $)",
     "round(avg($) * 100)",
     "bit_or($)",
-    "sum(12 / ($ - #))",
+    "sum(12 div ($ - #))",
 ];
 
 const CONDITIONS: [&str; 8] = [
@@ -56,7 +56,7 @@ const CHOICES_OF_PARTITIONS: [&str; 16] = [
 pub fn repeating(choices: Choices, tables: &[Table]) -> (Rewritable, Choices) {
     let mut generator = Generator::new(choices, tables);
     let query = generator.repeating_query().sql.firesteel;
-    (Rewritable { query, dialect: Dialect::Default, is_ordered: false, partitions: None }, generator.choices)
+    (Rewritable { query, is_ordered: false, partitions: None }, generator.choices)
 }
 
 impl Generator<'_> {

@@ -2,25 +2,17 @@
 //! that is compared with itself, so DuckDB need not know them.
 
 use crate::choices::Choices;
+use crate::nested::nested_query;
 use crate::queries::{named, order};
 use crate::relation::{Generator, Query};
-use crate::spark_rewritten::spark_query;
 use crate::sql::{Sql, sql};
 use crate::tables::Table;
 use crate::types::Type::{self, Bool, Date, Decimal, Double, Int, List, Text, Timestamp};
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Dialect {
-    Default,
-    /// Over the table of [`crate::spark_rewritten::spark_table`].
-    Spark,
-}
 
 /// A query whose rows have one right answer, with or without any rule.
 #[derive(Debug, Clone)]
 pub struct Rewritable {
     pub query: String,
-    pub dialect: Dialect,
     pub is_ordered: bool,
     /// Its rows where some condition is true, false and NULL. Together they are all its rows (ternary logic partitioning: Rigger and Su,
     /// Finding bugs in database systems via query partitioning, 2020).
@@ -29,7 +21,7 @@ pub struct Rewritable {
 
 pub fn rewritable(mut choices: Choices, tables: &[Table]) -> (Rewritable, Choices) {
     if choices.chance(20) {
-        return (spark_query(&mut choices), choices);
+        return (nested_query(&mut choices), choices);
     }
 
     let mut generator = Generator::new(choices, tables);
@@ -53,7 +45,7 @@ pub fn rewritable(mut choices: Choices, tables: &[Table]) -> (Rewritable, Choice
         true => all + &order(&mut generator.choices, query.columns.len()),
         false => with + &query.sql.firesteel,
     };
-    (Rewritable { query, dialect: Dialect::Default, is_ordered, partitions }, generator.choices)
+    (Rewritable { query, is_ordered, partitions }, generator.choices)
 }
 
 // In these forms, `$` is one value of the type, wherever it stands, `#` is any literal of it, and `@` is any value.
@@ -65,13 +57,13 @@ fn tests_of(kind: Type) -> &'static [&'static str] {
             "CAST($ AS INT) = #",
             "TRY_CAST($ * 20 AS TINYINT) >= 100",
             "CAST($ AS DOUBLE) > 2.5",
-            "CAST($ AS VARCHAR) = '01'",
-            "CAST($ AS VARCHAR) < '5'",
+            "CAST($ AS STRING) = '01'",
+            "CAST($ AS STRING) < '5'",
             "CAST($ AS DECIMAL(22,1)) <= 3.5",
             "$ + 1 = #",
-            "array_has([#, #, #], $)",
-            "array_has([#, NULL], $)",
-            "(array_has([#, #], $) AND $ IN (@, @))",
+            "array_contains(array(#, #, #), $)",
+            "array_contains(array(#, NULL), $)",
+            "(array_contains(array(#, #), $) AND $ IN (@, @))",
             "(2 IN ($, @) AND 2 IN (@, @))",
             "CASE $ WHEN 0 THEN false ELSE 12 / $ > @ END",
             "($ <> 0 AND 12 / $ > 2)",
@@ -86,19 +78,19 @@ fn tests_of(kind: Type) -> &'static [&'static str] {
             "$ ILIKE 'b'",
             "$ LIKE 'a%%'",
             "$ NOT LIKE ''",
-            "$ ~ '^a$'",
-            "$ ~ '^(a|b|10)$'",
-            "$ !~ '^(a|ab|B|9)$'",
-            "$ ~* '^b$'",
-            "$ ~ '.*'",
-            "$ !~ '.*'",
-            "$ ~ ''",
-            "$ ~ 'a|b'",
-            "$ !~* 'A|,'",
-            "$ ~ '^a'",
-            "starts_with($, #)",
+            "$ RLIKE '^a$'",
+            "$ RLIKE '^(a|b|10)$'",
+            "$ NOT RLIKE '^(a|ab|B|9)$'",
+            "$ RLIKE '(?i)^b$'",
+            "$ RLIKE '.*'",
+            "$ NOT RLIKE '.*'",
+            "$ RLIKE ''",
+            "$ RLIKE 'a|b'",
+            "$ NOT RLIKE '(?i)A|,'",
+            "$ RLIKE '^a'",
+            "startswith($, #)",
             "TRY_CAST($ AS BIGINT) = 9",
-            "($ ~ '^[0-9]{1,9}$' AND CAST($ AS BIGINT) > 9)",
+            "($ RLIKE '^[0-9]{1,9}$' AND CAST($ AS BIGINT) > 9)",
         ],
         Double => {
             &["floor($) = 1", "floor($) <= -1", "ceil($) > 1", "CAST($ AS BIGINT) = 1", "$ IN (#, #, 1, 2)"]
@@ -115,7 +107,7 @@ fn tests_of(kind: Type) -> &'static [&'static str] {
             "extract(year FROM $) = 2024",
             "extract(year FROM $) NOT IN (2023, 2025)",
             "extract(year FROM $) IS DISTINCT FROM 2024",
-            "CAST($ AS TIMESTAMP) >= TIMESTAMP '2024-01-10 07:00:00'",
+            "CAST($ AS TIMESTAMP_NTZ) >= TIMESTAMP_NTZ '2024-01-10 07:00:00'",
             "CAST($ AS TIMESTAMP) = TIMESTAMP '2024-01-10 00:00:00'",
         ],
         Timestamp => &[
@@ -180,7 +172,7 @@ fn values_of(kind: Type) -> &'static [&'static str] {
         Int => &[
             "$ * 0",
             "1 * $",
-            "$ / 1",
+            "$ div 1",
             "$ % 1",
             "$ - $",
             "- (- $)",
@@ -193,10 +185,10 @@ fn values_of(kind: Type) -> &'static [&'static str] {
             "$ & 0",
             "$ << 0",
             "CAST(power($ % 5, 0) AS BIGINT)",
-            "CASE WHEN $ <> 0 THEN 12 / $ END",
-            "coalesce(nullif($, 0), 12 / ($ + 1 - $))",
+            "CASE WHEN $ <> 0 THEN 12 div $ END",
+            "coalesce(nullif($, 0), 12 div ($ + 1 - $))",
             "($ % 7 + 1) * ($ % 7 + 1)",
-            "([$, @])[2]",
+            "array($, @)[1]",
         ],
         Text => &["concat($, '', #, #)", "concat_ws('-', $, NULL, #)", "$ || ''", "concat(NULL, $)"],
         Decimal => &["CAST($ * 0 AS DECIMAL(12,2))", "CAST($ % 1 AS DECIMAL(12,2))", "- (- $)"],
@@ -205,7 +197,7 @@ fn values_of(kind: Type) -> &'static [&'static str] {
 }
 
 const VALUES_OF_ALL: [&str; 7] = [
-    "named_struct('a', $, 'b', @)['a']",
+    "named_struct('a', $, 'b', @).a",
     "coalesce(NULL, $, @)",
     "coalesce(coalesce(nullif($, #), @), #)",
     "nvl2($, @, #)",
@@ -225,10 +217,10 @@ const OF_ONE_TABLE: [&str; 13] = [
     "SELECT id AS c0, rank() OVER (PARTITION BY k ORDER BY id) AS c1 FROM $ ORDER BY k, id LIMIT #",
     "SELECT k AS c0, count(*) AS c1 FROM $ GROUP BY k, k % 2, k",
     "SELECT id AS c0, k AS c1 FROM $ WHERE k > # UNION SELECT id AS c0, k AS c1 FROM $ WHERE id < #",
-    "SELECT first_value(k ORDER BY id ^) AS c0, last_value(k ORDER BY id) AS c1 FROM (SELECT * FROM $ ORDER BY id LIMIT 1#) s",
+    "SELECT min_by(k, id) AS c0, max_by(k, id) AS c1 FROM (SELECT * FROM $ ORDER BY id ^ LIMIT 1#) s",
     "SELECT id AS c0, k AS c1 FROM $ ORDER BY id ^ LIMIT #",
     "SELECT c0 + # AS c0, c1 FROM (SELECT c0 + # AS c0, c1 FROM (SELECT id + 0 AS c0, k AS c1 FROM $))",
-    "SELECT min(CAST(CAST(id AS VARCHAR) AS BIGINT)) AS c0, length(max(CAST(id AS VARCHAR))) AS c1 FROM $",
+    "SELECT min(CAST(CAST(id AS STRING) AS BIGINT)) AS c0, length(max(CAST(id AS STRING))) AS c1 FROM $",
 ];
 
 impl Generator<'_> {
@@ -318,7 +310,7 @@ impl Generator<'_> {
             6 => self.joined_in_where(depth),
             7 => self.outer_join_of_structs(),
             8 => self.guarded_by_where(depth),
-            _ => self.distinct_on(depth),
+            _ => self.first_of_each_key(depth),
         }
     }
 
@@ -433,7 +425,7 @@ impl Generator<'_> {
             false => format!("SELECT {key} AS c0, {} AS c1 {from}", self.value(List, 1).firesteel),
         };
 
-        let text = format!("SELECT c0, unnest(c1) AS c1 FROM ({lists}) {}", self.alias());
+        let text = format!("SELECT c0, explode(c1) AS c1 FROM ({lists}) {}", self.alias());
         self.finished(text, vec![kind, Int], None, rows * 2)
     }
 
@@ -492,15 +484,10 @@ impl Generator<'_> {
     fn outer_join_of_structs(&mut self) -> Query {
         let (left, right) = (self.choices.pick(&["t0", "t1", "t2"]), self.choices.pick(&["t1", "t2", "t0"]));
         let join = self.choices.pick(&["LEFT", "FULL", "RIGHT", "INNER"]);
-        let on = self.choices.pick(&[
-            "a.id = b.k",
-            "a.k = b.r['k']",
-            "false",
-            "true",
-            "a.k = b.k AND b.r['one'] = 1",
-        ]);
-        let value = self.choices.pick(&["b.r['one']", "b.r['k']", "coalesce(b.one, 2)", "b.one", "a.k"]);
-        let test = self.choices.pick(&["true", "b.r['one'] IS NULL", "b.one = 1", "b.r['k'] > 1 OR a.k > 3"]);
+        let on =
+            self.choices.pick(&["a.id = b.k", "a.k = b.r.k", "false", "true", "a.k = b.k AND b.r.one = 1"]);
+        let value = self.choices.pick(&["b.r.one", "b.r.k", "coalesce(b.one, 2)", "b.one", "a.k"]);
+        let test = self.choices.pick(&["true", "b.r.one IS NULL", "b.one = 1", "b.r.k > 1 OR a.k > 3"]);
         let distinct = self.choices.pick(&["", "DISTINCT "]);
 
         let side = format!("SELECT k, 1 AS one, named_struct('k', k, 'one', 1) AS r FROM {right} GROUP BY k");
@@ -514,7 +501,7 @@ impl Generator<'_> {
         let (from, rows) = self.from(depth);
         let divisor = self.simple(Int).firesteel;
         let others = [self.simple(Int), self.simple(Int)].map(|value| value.firesteel).join(" + ");
-        let (from, quotient) = (from.firesteel, format!("({others}) / {divisor}"));
+        let (from, quotient) = (from.firesteel, format!("({others}) div {divisor}"));
 
         // A query around this one would be free to compute the quotient for more rows.
         let text = match self.choices.chance(50) {
@@ -530,14 +517,14 @@ impl Generator<'_> {
         self.finished(text, vec![Int, Int], None, rows.min(1))
     }
 
-    fn distinct_on(&mut self, depth: u32) -> Query {
+    fn first_of_each_key(&mut self, depth: u32) -> Query {
         let (from, rows) = self.rows_text(depth);
         let (key, key_kind) = self.key_column();
         let (value, kind) = self.key_column();
 
-        let order = format!("ORDER BY {key}, {value} {}", self.direction());
-        let first = format!("SELECT DISTINCT ON ({key}) {key} AS c0, {value} AS c1 {from} {order}");
-        let text = format!("SELECT * FROM ({first}) {}", self.alias());
+        let number = format!("row_number() OVER (PARTITION BY {key} ORDER BY {value} {})", self.direction());
+        let numbered = format!("SELECT {key} AS c0, {value} AS c1, {number} AS n {from}");
+        let text = format!("SELECT c0, c1 FROM ({numbered}) {} WHERE n = 1", self.alias());
         self.finished(text, vec![key_kind, kind], Some(vec![0]), rows)
     }
 }

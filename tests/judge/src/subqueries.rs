@@ -2,7 +2,7 @@
 
 use crate::queries::order;
 use crate::relation::{Generator, Query, Relation, columns};
-use crate::sql::{Sql, sql};
+use crate::sql::{Sql, sql, sql_in};
 use crate::types::{TYPES, Type};
 
 /// Equality often: an optimizer may make it a key of the join that replaces the subquery, where NULLs are equal.
@@ -49,11 +49,14 @@ impl Generator<'_> {
                 sql("{} {} {}", &[value, comparison.into(), self.scalar_subquery(kind)])
             }
             _ => {
-                let quantifier = self.choices.pick(&["ANY", "ALL"]);
-                let parts =
-                    [self.value(kind, 1), comparison.into(), quantifier.into(), self.one_column(kind, depth)];
-                // Firesteel takes a SELECT here, and no set operation.
-                sql("{} {} {} (SELECT c0 FROM ({}) q)", &parts)
+                // Spark has no ANY and ALL. No NOT stands above this, so that NULL counts as false.
+                let (quantifier, in_spark) = self.choices.pick(&[
+                    ("ANY", "EXISTS (SELECT 1 FROM ($) q WHERE {} {} q.c0)"),
+                    ("ALL", "NOT EXISTS (SELECT 1 FROM ($) q WHERE ({} {} q.c0) IS NOT TRUE)"),
+                ]);
+                let (parts, query) = ([self.value(kind, 1), comparison.into()], self.one_column(kind, depth));
+                let in_duckdb = format!("{{}} {{}} {quantifier} (SELECT c0 FROM ({}) q)", query.duckdb);
+                sql_in(&in_spark.replace('$', &query.firesteel), &in_duckdb, &parts)
             }
         };
         self.choices.end(begin);

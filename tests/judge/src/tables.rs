@@ -2,6 +2,8 @@
 
 use crate::choices::Choices;
 use crate::keyed::layout::Layout;
+use crate::parquet::COPY_DISTANCE;
+use crate::sql::{Sql, sql};
 use crate::types::{TYPES, Type};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -22,7 +24,7 @@ pub struct Table {
     pub row_group: u32,
     /// Whether `k` stands in the names of directories, as in `k=3/`, and not in the files.
     pub is_partitioned: bool,
-    /// Whether the files are sorted by `id`, and the table says so.
+    /// Whether the files are sorted by `id`, so that their statistics do not overlap.
     pub is_sorted: bool,
     /// Every row is there so many times, with other numbers and texts.
     pub copies: u32,
@@ -41,8 +43,7 @@ pub enum Format {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Source {
     Text(String),
-    /// A query of Firesteel's whose result it is.
-    Query(String),
+    Parquet(Vec<u8>),
     /// To be stored as the table's layout says.
     Rows(Vec<Row>),
 }
@@ -149,7 +150,7 @@ impl Table {
             rest = after;
             let (extension, source) = match self.format {
                 Format::Parquet if self.layout.is_some() => ("parquet", Source::Rows(rows.to_vec())),
-                Format::Parquet => ("parquet", Source::Query(self.selection(rows))),
+                Format::Parquet => ("parquet", Source::Parquet(crate::parquet::file(self, rows))),
                 Format::Csv => ("csv", Source::Text(self.csv(rows))),
                 Format::Json => ("json", Source::Text(self.json(rows))),
             };
@@ -158,32 +159,30 @@ impl Table {
         files
     }
 
-    /// The rows as a query of both dialects.
+    /// The rows as a query of DuckDB's.
     fn selection(&self, rows: &[Row]) -> String {
         let columns: Vec<String> = self.columns.iter().map(|(name, _)| (*name).to_owned()).collect();
         let cast = |(name, kind): &(&str, Type)| match kind {
-            // All ids are smaller than that.
-            Type::Int if self.copies > 1 => format!("CAST({name} + 64 * i AS BIGINT) AS {name}"),
+            Type::Int if self.copies > 1 => format!("CAST({name} + {COPY_DISTANCE} * i AS BIGINT) AS {name}"),
             Type::Text if self.copies > 1 => format!("CAST({name} AS VARCHAR) || i AS {name}"),
-            _ => format!("CAST({name} AS {}) AS {name}", kind.name()),
+            _ => format!("CAST({name} AS {}) AS {name}", kind.name().duckdb),
         };
         let casts: Vec<String> = self.columns.iter().map(cast).collect();
         let copies = match self.copies {
             1 => String::new(),
             copies => format!(" CROSS JOIN generate_series(0, {}) g(i)", copies - 1),
         };
-        let values = match rows {
-            // There has to be one for there to be columns.
-            [] => format!("({})", vec!["NULL"; columns.len()].join(", ")),
-            rows => self.values(rows),
-        };
-        let none = if rows.is_empty() { " WHERE false" } else { "" };
-        format!("SELECT {} FROM (VALUES {values}) v({}){copies}{none}", casts.join(", "), columns.join(", "))
+        format!(
+            "SELECT {} FROM (VALUES {}) v({}){copies}",
+            casts.join(", "),
+            self.values(rows),
+            columns.join(", ")
+        )
     }
 
     fn values(&self, rows: &[Row]) -> String {
         let cell = |(cell, (_, kind)): (&Option<String>, &(&str, Type))| match cell {
-            Some(text) => kind.literal(text).firesteel,
+            Some(text) => kind.literal(text).duckdb,
             None => "NULL".to_owned(),
         };
         let row = |row: &Row| {
@@ -220,28 +219,26 @@ impl Table {
     }
 
     /// Firesteel's statement that reads the files below `directory`.
-    pub fn external(&self, directory: &str) -> String {
-        let (stored, options) = match self.format {
-            Format::Parquet => ("PARQUET", ""),
-            Format::Csv => ("CSV", " OPTIONS ('format.has_header' 'true')"),
-            Format::Json => ("JSON", ""),
+    pub fn view(&self, directory: &str) -> String {
+        let (format, options) = match self.format {
+            Format::Parquet => ("parquet", ""),
+            Format::Csv => ("csv", ", header true"),
+            Format::Json => ("json", ""),
         };
-        let name = &self.name;
         // Only Parquet files say what is in them.
         let declared = match self.format {
-            Format::Parquet if !self.is_partitioned && !self.is_sorted => String::new(),
-            _ => format!(" ({})", self.declaration()),
+            Format::Parquet if !self.is_partitioned => String::new(),
+            _ => format!(" ({})", self.declaration().firesteel),
         };
-        let partitioned = if self.is_partitioned { " PARTITIONED BY (k)" } else { "" };
-        let sorted = if self.is_sorted { " WITH ORDER (id ASC)" } else { "" };
+        let name = &self.name;
         format!(
-            "CREATE EXTERNAL TABLE {name}{declared} STORED AS {stored}{partitioned}{sorted} LOCATION '{directory}/{name}/'{options}"
+            "CREATE OR REPLACE TEMPORARY VIEW {name}{declared} USING {format} OPTIONS (path '{directory}/{name}'{options})"
         )
     }
 
-    fn declaration(&self) -> String {
-        let column = |(name, kind): &(&str, Type)| format!("{name} {}", kind.name());
-        self.columns.iter().map(column).collect::<Vec<_>>().join(", ")
+    fn declaration(&self) -> Sql {
+        let column = |(name, kind): &(&str, Type)| sql("{} {}", &[name.into(), kind.name()]);
+        Sql::join(&Vec::from_iter(self.columns.iter().map(column)), ", ")
     }
 
     /// DuckDB's statements that make the same table: a small one of its values, a keyed one of the files below `directory`.
@@ -252,7 +249,8 @@ impl Table {
                 self.name
             )];
         }
-        let mut statements = vec![format!("CREATE OR REPLACE TABLE {} ({})", self.name, self.declaration())];
+        let mut statements =
+            vec![format!("CREATE OR REPLACE TABLE {} ({})", self.name, self.declaration().duckdb)];
         if !self.rows.is_empty() {
             statements.push(format!("INSERT INTO {} {}", self.name, self.selection(&self.rows)));
         }

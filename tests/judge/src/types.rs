@@ -1,7 +1,7 @@
 //! The types of columns, and their values as text.
 
 use crate::choices::Choices;
-use crate::sql::Sql;
+use crate::sql::{Sql, sql, sql_in};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Type {
@@ -36,18 +36,22 @@ const TEXTS: [&str; 12] = ["a", "b", "ab", "B", "", " a", "b ", "10", "9", "é",
 
 impl Type {
     /// As columns are declared and casts are written.
-    pub fn name(self) -> &'static str {
+    pub fn name(self) -> Sql {
         match self {
-            Self::Int => "BIGINT",
-            Self::Text => "VARCHAR",
-            Self::Bool => "BOOLEAN",
-            Self::Double => "DOUBLE",
-            Self::Decimal => "DECIMAL(12,2)",
-            Self::Date => "DATE",
-            Self::Timestamp => "TIMESTAMP",
-            Self::Instant => "TIMESTAMP WITH TIME ZONE",
-            Self::List => "BIGINT[]",
+            Self::Int => "BIGINT".into(),
+            Self::Text => "STRING".into(),
+            Self::Bool => "BOOLEAN".into(),
+            Self::Double => "DOUBLE".into(),
+            Self::Decimal => "DECIMAL(12,2)".into(),
+            Self::Date => "DATE".into(),
+            Self::Timestamp => Sql::differing("TIMESTAMP_NTZ", "TIMESTAMP"),
+            Self::Instant => Sql::differing("TIMESTAMP", "TIMESTAMPTZ"),
+            Self::List => Sql::differing("ARRAY<BIGINT>", "BIGINT[]"),
         }
+    }
+
+    pub fn cast(self, value: Sql) -> Sql {
+        sql("CAST({} AS {})", &[value, self.name()])
     }
 
     /// A value as text, as a CSV file holds it.
@@ -79,27 +83,30 @@ impl Type {
     }
 
     /// A column of this type as a CSV file can hold it, alike for both engines. `without_empty` has texts without characters be NULL.
-    pub fn shown(self, column: &str, without_empty: bool) -> String {
+    pub fn shown(self, column: &str, without_empty: bool) -> Sql {
+        let column = [column.into()];
         match self {
             // A NULL would look like a text without characters.
-            Self::Text if without_empty => format!("coalesce(nullif({column}, ''), 'NULL')"),
-            Self::Text => format!("coalesce({column}, 'NULL')"),
-            Self::List => format!("coalesce(array_to_string({column}, ' '), 'NULL')"),
-            Self::Instant => format!("CAST(extract(epoch FROM {column}) AS BIGINT)"),
-            _ => column.to_owned(),
+            Self::Text if without_empty => sql("coalesce(nullif({}, ''), 'NULL')", &column),
+            Self::Text => sql("coalesce({}, 'NULL')", &column),
+            Self::List => sql_in(
+                "coalesce(array_join({}, ' '), 'NULL')",
+                "coalesce(array_to_string({}, ' '), 'NULL')",
+                &column,
+            ),
+            Self::Instant => sql_in("unix_seconds({})", "CAST(epoch({}) AS BIGINT)", &column),
+            _ => sql("{}", &column),
         }
     }
 
-    /// The value of this text as both dialects write it.
+    /// The value of this text as each dialect writes it.
     pub fn literal(self, text: &str) -> Sql {
         match self {
             Self::Int | Self::Bool => text.into(),
             Self::Text => format!("'{}'", text.replace('\'', "''")).into(),
-            Self::Double | Self::Decimal | Self::Instant => {
-                format!("CAST('{text}' AS {})", self.name()).into()
-            }
-            Self::List => format!("CAST({text} AS {})", self.name()).into(),
-            Self::Date | Self::Timestamp => format!("{} '{text}'", self.name()).into(),
+            Self::Double | Self::Decimal => self.cast(format!("'{text}'").into()),
+            Self::List => self.cast(sql_in("array({})", "[{}]", &[text.trim_matches(['[', ']']).into()])),
+            Self::Date | Self::Timestamp | Self::Instant => sql("{} '{}'", &[self.name(), text.into()]),
         }
     }
 }

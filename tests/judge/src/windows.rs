@@ -9,6 +9,14 @@ use crate::types::Type;
 const DIRECTIONS: [&str; 4] =
     ["{} ASC NULLS LAST", "{} DESC NULLS FIRST", "{} ASC NULLS FIRST", "{} DESC NULLS LAST"];
 
+/// The frames that any order allows.
+const FRAMES_OF_PEERS: [&str; 4] = [
+    "RANGE BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW",
+    "RANGE BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING",
+    "RANGE BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING",
+    "RANGE BETWEEN CURRENT ROW AND CURRENT ROW",
+];
+
 /// Functions that take a row of the frame, or at a distance, with the place of IGNORE NULLS: behind the parentheses in
 /// Firesteel, within them in DuckDB.
 const VALUES: [&str; 8] = [
@@ -58,8 +66,7 @@ impl Generator<'_> {
             },
             _ => {
                 let fit = |Aggregate(form, _): &&Aggregate| {
-                    // DataFusion has no bool_and and bool_or over frames that move, and says so.
-                    !["DISTINCT", "ORDER BY", "median", "bool_"].iter().any(|part| form.contains(part))
+                    !["DISTINCT", "ORDER BY", "median"].iter().any(|part| form.contains(part))
                 };
                 let all: Vec<&Aggregate> = aggregates(kind).iter().filter(fit).collect();
                 if all.is_empty() {
@@ -111,8 +118,12 @@ impl Generator<'_> {
         }
         parts.push(sql("ORDER BY {}", &[Sql::join(&order, ", ")]));
         if framed && self.choices.chance(60) {
-            let unit = if is_total { self.choices.pick(&["ROWS", "GROUPS"]) } else { "GROUPS" };
-            parts.push(self.frame(unit).into());
+            let of_rows = is_total && self.choices.chance(70);
+            parts.push(if of_rows {
+                self.frame("ROWS").into()
+            } else {
+                self.choices.pick(&FRAMES_OF_PEERS).into()
+            });
         }
         sql(" OVER ({})", &[Sql::join(&parts, " ")])
     }

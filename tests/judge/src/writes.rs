@@ -24,24 +24,27 @@ type Options = &'static [(&'static str, &'static str)];
 
 const PARQUET: &[Options] = &[
     &[],
-    &[("format.max_row_group_size", "2")],
-    &[("format.compression", "zstd(3)"), ("format.dictionary_enabled", "false")],
-    &[("format.compression", "uncompressed"), ("format.writer_version", "2.0")],
-    &[("format.bloom_filter_on_write", "true"), ("format.data_page_row_count_limit", "1")],
-    &[("format.statistics_enabled", "none"), ("format.skip_arrow_metadata", "true")],
+    &[("parquet.block.size", "1")],
+    &[("compression", "zstd"), ("parquet.enable.dictionary", "false")],
+    &[("compression", "uncompressed")],
+    &[("parquet.page.size", "1"), ("maxRecordsPerFile", "2")],
+    &[("compression", "gzip")],
 ];
+
+/// By default Spark's writer trims values.
+const UNTRIMMED: Options = &[("ignoreLeadingWhiteSpace", "false"), ("ignoreTrailingWhiteSpace", "false")];
 
 const CSV: &[Options] = &[
-    &[("format.has_header", "true")],
-    &[("format.has_header", "false")],
-    &[("format.has_header", "true"), ("format.delimiter", ";")],
-    &[("format.has_header", "true"), ("format.quote", "'")],
-    &[("format.has_header", "true"), ("format.compression", "gzip")],
-    &[("format.has_header", "true"), ("format.compression", "zstd")],
-    &[("format.has_header", "true"), ("format.double_quote", "false"), ("format.escape", "\\")],
+    &[("header", "true")],
+    &[("header", "false")],
+    &[("header", "true"), ("sep", ";")],
+    &[("header", "true"), ("quote", "'")],
+    &[("header", "true"), ("compression", "gzip")],
+    &[("header", "true"), ("compression", "zstd")],
+    &[("header", "true"), ("escape", "\"")],
 ];
 
-const JSON: &[Options] = &[&[], &[("format.compression", "gzip")], &[("format.compression", "zstd")]];
+const JSON: &[Options] = &[&[], &[("compression", "gzip")], &[("compression", "zstd")]];
 
 impl Write {
     pub fn choose(choices: &mut Choices, columns: &[Type]) -> Self {
@@ -56,7 +59,10 @@ impl Write {
             Format::Csv => CSV,
             Format::Json => JSON,
         };
-        let options = choices.pick(options).to_vec();
+        let mut options = choices.pick(options).to_vec();
+        if format == Format::Csv {
+            options.extend(UNTRIMMED);
+        }
         // Files need a column besides, and a directory's name says no fractions that all readers agree on.
         let is_partitioned =
             matches!(columns, [Type::Int | Type::Date | Type::Bool, _, ..]) && choices.chance(25);
@@ -69,11 +75,11 @@ impl Write {
     }
 
     /// Statements that write the query's rows below `place`, and call what is there `written`.
-    pub fn statements(&self, query: &str, columns: &[Type], place: &str) -> String {
-        let stored = match self.format {
-            Format::Parquet => "PARQUET",
-            Format::Csv => "CSV",
-            Format::Json => "JSON",
+    pub fn statements(&self, with: &str, query: &str, columns: &[Type], place: &str) -> String {
+        let format = match self.format {
+            Format::Parquet => "parquet",
+            Format::Csv => "csv",
+            Format::Json => "json",
         };
         let partitioned = if self.is_partitioned { " PARTITIONED BY (c0)" } else { "" };
         let option = |(key, value): &(&str, &str)| format!("'{key}' '{}'", value.replace('\'', "''"));
@@ -81,18 +87,20 @@ impl Write {
             [] => String::new(),
             options => format!(" OPTIONS ({})", options.iter().map(option).collect::<Vec<_>>().join(", ")),
         };
-        // What stands in the directory's name is the last column of the table.
-        let mut declared: Vec<String> =
-            columns.iter().enumerate().map(|(i, kind)| format!("c{i} {}", kind.name())).collect();
-        if self.is_partitioned {
-            declared.rotate_left(1);
-        }
-        // Parquet files would say what is in them, but a query without rows leaves none.
-        let declared = declared.join(", ");
+        let mut items = Vec::from_iter(
+            columns
+                .iter()
+                .enumerate()
+                .map(|(i, kind)| format!("CAST(c{i} AS {}) AS c{i}", kind.name().firesteel)),
+        );
+        // In CSV a row of one NULL is an empty line, which no reader counts.
+        items.push("1 AS filled".to_owned());
+
         format!(
-            "COPY ({query}) TO '{place}/' STORED AS {stored}{partitioned}{options};\n\
-             DROP TABLE IF EXISTS written;\n\
-             CREATE EXTERNAL TABLE written ({declared}) STORED AS {stored}{partitioned} LOCATION '{place}/'{options};\n"
+            "DROP TABLE IF EXISTS written;\n\
+             CREATE TABLE written USING {format}{options}{partitioned} LOCATION '{place}' \
+             AS {with}SELECT {} FROM ({query}) q;\n",
+            items.join(", ")
         )
     }
 }

@@ -66,9 +66,9 @@ pub fn verdict(question: &Question<'_>, tested: &Outcome, right: &Outcome) -> Ve
     }
 }
 
-/// Of a decimal's 128 bits. DuckDB's errors read otherwise, and come at 38 digits already.
+/// Of a decimal's 38 digits. DuckDB's errors read otherwise.
 pub fn is_overflow(error: &str) -> bool {
-    error.contains("Arithmetic overflow")
+    error.contains("[NUMERIC_VALUE_OUT_OF_RANGE")
 }
 
 /// Says that something cannot be done, not that something has gone wrong. A hint alone says neither.

@@ -43,9 +43,10 @@ pub enum OneProcess {
 }
 
 impl OneProcess {
-    pub fn run(script: &Path) -> Run {
+    fn run(script: &Path) -> Run {
         let mut command = Command::new(binary("firesteel-engine"));
-        Run::of(command.args(["local", "--cores", "2", "-o", "csv"]).arg(script).output().expect("it runs"))
+        command.args(["local", "--cores", "2", "-o", "csv"]).args(in_spark(script));
+        Run::of(command.arg(script).output().expect("it runs"))
     }
 }
 
@@ -58,7 +59,7 @@ impl Engine for OneProcess {
     }
 
     fn command(&self) -> String {
-        "firesteel-engine local".to_owned()
+        format!("firesteel-engine local --conf {DIALECT}")
     }
 
     fn answer(&mut self, questions: &[Question<'_>]) -> Vec<Outcome> {
@@ -84,7 +85,8 @@ pub struct Distributed<'c> {
 }
 
 /// So that tables of a few rows are read by several tasks, and all that follows is spread over several, too.
-pub const SPREAD: [&str; 4] = [
+pub const SPREAD: [&str; 5] = [
+    "spark.sql.files.openCostInBytes=0",
     "firesteel.scan.bytesPerPartition=300",
     "firesteel.staged.bytesPerTask=300",
     "firesteel.staged.maxTasks=4",
@@ -113,7 +115,7 @@ impl Engine for Distributed<'_> {
     }
 
     fn command(&self) -> String {
-        format!("submit {}", self.flags.join(" "))
+        format!("submit --conf {DIALECT} {}", self.flags.join(" "))
     }
 
     fn answer(&mut self, questions: &[Question<'_>]) -> Vec<Outcome> {
@@ -138,7 +140,9 @@ impl Distributed<'_> {
             questions,
             |question| question.rules_off,
             |script| {
-                let flags = ["-q", "-o", "csv"].into_iter().chain(flags.iter().map(String::as_str));
+                let in_spark = in_spark(script);
+                let flags =
+                    ["-q", "-o", "csv"].into_iter().chain(in_spark.iter().chain(flags).map(String::as_str));
                 let mut command = cluster.borrow().submit(flags.map(OsStr::new).chain([script.as_os_str()]));
                 match kills.as_mut() {
                     Some(kills) => run_amid_kills(&mut cluster.borrow_mut(), &mut command, kills),
@@ -147,6 +151,14 @@ impl Distributed<'_> {
             },
         )
     }
+}
+
+const DIALECT: &str = "firesteel.sql.dialect=spark";
+
+/// The flags of a script in Spark's SQL, whose tables lie beside it.
+fn in_spark(script: &Path) -> [String; 4] {
+    let warehouse = format!("spark.sql.warehouse.dir={}", script.with_file_name("warehouse").display());
+    ["--conf", DIALECT, "--conf", &warehouse].map(str::to_owned)
 }
 
 /// All questions as one script, as long as none fails.

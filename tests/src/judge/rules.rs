@@ -29,7 +29,7 @@ pub fn text(rules: Rules) -> String {
 
 /// The statement that switches these off, and all others on.
 pub fn set(off: Rules) -> String {
-    format!("SET {} = '{}';\n", EXCLUDED_RULES.about.name, text(off))
+    format!("SET {} = {};\n", EXCLUDED_RULES.about.name, text(off))
 }
 
 /// In how many plans of these statements each rule has a part.

@@ -1,11 +1,9 @@
 //! Tables that lie in files.
 
-use super::engine::OneProcess;
 use super::stored;
 use firesteel_judge::choices::Choices;
 use firesteel_judge::keyed;
 use firesteel_judge::tables::{Source, Table, tables};
-use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 #[derive(Debug)]
@@ -40,12 +38,10 @@ impl World {
         world
     }
 
-    /// `CREATE EXTERNAL TABLE` for every table, whatever there was of that name.
+    /// A view for every table, whatever there was of that name.
     pub fn declarations(&self) -> String {
         let dir = self.dir.display().to_string();
-        let declare =
-            |table: &Table| format!("DROP TABLE IF EXISTS {};\n{};\n", table.name, table.external(&dir));
-        self.tables.iter().map(declare).collect()
+        self.tables.iter().map(|table| table.view(&dir) + ";\n").collect()
     }
 
     /// The same for DuckDB.
@@ -54,9 +50,8 @@ impl World {
     }
 }
 
-/// Writes the files of all tables. One process makes the Parquet files of small ones.
+/// Writes the files of all tables.
 pub fn write(worlds: &[World]) {
-    let mut script = String::new();
     for world in worlds {
         for table in &world.tables {
             let dir = world.dir.join(&table.name);
@@ -66,23 +61,9 @@ pub fn write(worlds: &[World]) {
                 match source {
                     Source::Text(text) => std::fs::write(&path, text).expect("a file"),
                     Source::Rows(rows) => stored::write(&path, table, &rows),
-                    Source::Query(query) => {
-                        let _ = writeln!(
-                            script,
-                            "COPY ({query}) TO '{}' STORED AS PARQUET OPTIONS ('format.max_row_group_size' '{}');",
-                            path.display(),
-                            table.row_group
-                        );
-                    }
+                    Source::Parquet(bytes) => std::fs::write(&path, bytes).expect("a file"),
                 }
             }
         }
     }
-    if script.is_empty() {
-        return;
-    }
-    let file = tempfile::NamedTempFile::new().expect("a temporary file");
-    std::fs::write(file.path(), &script).expect("script");
-    let run = OneProcess::run(file.path());
-    assert_eq!(run.code, 0, "{}\n{script}", run.stderr);
 }

@@ -175,8 +175,8 @@ impl Kind {
             }
             Class::Bool => (number == 1).to_string().into(),
             Class::Date => format!("DATE '{}'", date(number)).into(),
-            Class::Timestamp => format!("TIMESTAMP '{}'", time(number)).into(),
-            Class::Instant => format!("CAST('{}Z' AS TIMESTAMP WITH TIME ZONE)", time(number)).into(),
+            Class::Timestamp => Type::Timestamp.literal(&time(number)),
+            Class::Instant => Type::Instant.literal(&(time(number) + "Z")),
             Class::Text { .. } => Type::Text.literal(cell),
             Class::Binary { .. } => {
                 let hex: String = cell.chars().map(|byte| format!("{:02x}", byte as u32)).collect();
@@ -194,12 +194,10 @@ impl Kind {
             Class::Bool => (value, Type::Bool),
             Class::Date => (value, Type::Date),
             Class::Timestamp | Class::Instant => {
-                (sql_in("CAST(CAST({} AS TIMESTAMP) AS BIGINT)", "epoch_ns({})", &[value]), Type::Int)
+                (sql_in("unix_micros(CAST({} AS TIMESTAMP))", "epoch_us({})", &[value]), Type::Int)
             }
             Class::Text { .. } => (value, Type::Text),
-            Class::Binary { .. } => {
-                (sql_in("encode(CAST({} AS BYTEA), 'hex')", "lower(hex({}))", &[value]), Type::Text)
-            }
+            Class::Binary { .. } => (sql("lower(hex({}))", &[value]), Type::Text),
         }
     }
 }
@@ -240,7 +238,7 @@ mod tests {
         let literal =
             |name, cell| KINDS.iter().find(|kind| kind.name == name).unwrap().literal(cell).firesteel;
         assert_eq!(literal("d", "19782"), "DATE '2024-02-29'");
-        assert_eq!(literal("t", "-1"), "TIMESTAMP '1969-12-31 23:59:59.999'");
+        assert_eq!(literal("t", "-1"), "TIMESTAMP_NTZ '1969-12-31 23:59:59.999'");
         assert_eq!(literal("m18", "-50"), "CAST('-0.0050' AS DECIMAL(18,4))");
         assert_eq!(literal("y", "\0\u{ff}"), "X'00ff'");
     }

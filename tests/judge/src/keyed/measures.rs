@@ -36,7 +36,8 @@ impl<'t> Generator<'t> {
             let Some(column) = self.column(columns, fits) else { break };
             let digits = decimal(&column)?.0;
             let form = if digits < digits_left { self.choices.below(5) } else { 0 };
-            digits_left -= digits + u32::from(form > 1);
+            // In Spark a product has one digit more than its factors.
+            digits_left = (digits_left - digits - u32::from(form > 1)).saturating_sub(1);
             factors.push(match form {
                 2 => sql("(1 - {})", &[widened(&column)]),
                 3 => sql("(1 + {})", &[widened(&column)]),
@@ -89,14 +90,15 @@ impl<'t> Generator<'t> {
                 4 => any.kind.shown(of(self.choices.pick(&["min({})", "max({})"]), any.clone())),
                 5 => (of("avg({})", self.column(columns, is_small)?), Type::Double),
                 6 => {
-                    // Firesteel's average has four more digits and is cut after them; DuckDB's is a floating-point number.
+                    // Firesteel's average has four more digits and is rounded half up; DuckDB's is a floating-point number.
                     let column = self
                         .column(columns, |column| decimal(column).is_some_and(|(digits, _)| digits <= 20))?;
                     let (name, scale) = (column.sql().duckdb, decimal(&column)?.1);
                     let (unit, last) =
                         (10_u64.pow(scale + 4), format!("0.{}1", "0".repeat(scale as usize + 3)));
                     let exact = format!(
-                        "CAST(CAST(sum({name}) * {unit} AS HUGEINT) // count({name}) AS DECIMAL(38,0)) * {last}"
+                        "CAST(sign(sum({name})) * ((CAST(abs(sum({name})) * {unit} AS HUGEINT) * 2 + count({name})) \
+                         // (2 * count({name}))) AS DECIMAL(38,0)) * {last}"
                     );
                     (Sql::differing(format!("avg({name})"), exact), Type::Decimal)
                 }

@@ -3,6 +3,7 @@
 use super::from::{Column, Generator, Joined};
 use super::measures::{decimal, widened};
 use super::tables::REFERENCES;
+use crate::aggregates::having;
 use crate::choices::Choices;
 use crate::queries::{Statement, named, order};
 use crate::sql::{Sql, sql};
@@ -38,6 +39,9 @@ pub(crate) fn statement(choices: Choices, tables: &[Table]) -> (Statement, Choic
         let order = order(&mut generator.choices, statement.columns.len());
         statement.query = sql("{}{} LIMIT 20", &[statement.query, order.into()]);
     }
+    // Otherwise Spark rounds a product that does not fit.
+    let rounds = !statement.must_fail_alike;
+    let settings = format!("{settings}SET spark.sql.decimalOperations.allowPrecisionLoss = {rounds};\n");
     (Statement { settings, ..statement }, generator.choices)
 }
 
@@ -114,17 +118,15 @@ impl<'t> Generator<'t> {
         while measures.is_empty() || (measures.len() < 4 && self.choices.chance(50)) {
             measures.push(self.measure(measured));
         }
-        let mut rest = joined.sql();
+        let (mut rest, mut is_plain) = (joined.sql(), true);
         if !keys.is_empty() {
             let sets = [(8, "{} GROUP BY {}"), (1, "{} GROUP BY ROLLUP ({})"), (1, "{} GROUP BY CUBE ({})")];
-            rest = sql(
-                self.choices.weighted(&sets),
-                &[rest, Sql::join(&keys.iter().map(Column::sql).collect::<Vec<_>>(), ", ")],
-            );
+            let form = self.choices.weighted(&sets);
+            is_plain = form == sets[0].1;
+            rest = sql(form, &[rest, Sql::join(&keys.iter().map(Column::sql).collect::<Vec<_>>(), ", ")]);
         }
-        if self.choices.chance(12) {
-            rest = sql("{} HAVING {} > 1", &[rest, self.counting(measured)]);
-        }
+        let condition = self.choices.chance(12).then(|| sql("{} > 1", &[self.counting(measured)]));
+        let rest = sql("{}{}", &[rest, having(condition, is_plain)]);
         select(keys.iter().map(shown).chain(measures).collect(), rest)
     }
 

@@ -1,14 +1,14 @@
-//! Queries in Spark's dialect for the rules that only its plans meet: nested fields, JSON, text as keys, numbered rows.
+//! Queries over a table of its own, for the rules about nested fields, JSON, text as keys, numbered rows.
 //!
 //! Every relation has the same columns, so any step can stand above any other.
 
 use crate::choices::Choices;
-use crate::rewritten::{Dialect, Rewritable};
+use crate::rewritten::Rewritable;
 
 const COLUMNS: &str = "id, k, s, j, r, xs";
 
 /// The statement that makes the table `e`, in several files. Each of its columns has NULLs.
-pub fn spark_table(seed: u64) -> String {
+pub fn nested_table(seed: u64) -> String {
     let below = |salt: u32, count: u32| format!("pmod(hash(id, {seed}L, {salt}), {count})");
     let mostly = |salt: u32, value: String| format!("if({} = 0, NULL, {value})", below(salt, 6));
 
@@ -137,7 +137,7 @@ fn filled(choices: &mut Choices, form: &str, below: &str) -> String {
     text
 }
 
-pub(crate) fn spark_query(choices: &mut Choices) -> Rewritable {
+pub(crate) fn nested_query(choices: &mut Choices) -> Rewritable {
     let mut relation = "e".to_owned();
     choices.repeat(65, 4, |choices| {
         let step = choices.pick(&STEPS);
@@ -150,14 +150,9 @@ pub(crate) fn spark_query(choices: &mut Choices) -> Rewritable {
         let conditions =
             [format!("({condition})"), format!("NOT ({condition})"), format!("({condition}) IS NULL")];
         let partitions = Some(conditions.map(|condition| format!("{all} WHERE {condition}")));
-        return Rewritable { query: all, dialect: Dialect::Spark, is_ordered: false, partitions };
+        return Rewritable { query: all, is_ordered: false, partitions };
     }
 
     let result = choices.pick(&RESULTS);
-    Rewritable {
-        query: filled(choices, result, &relation),
-        dialect: Dialect::Spark,
-        is_ordered: false,
-        partitions: None,
-    }
+    Rewritable { query: filled(choices, result, &relation), is_ordered: false, partitions: None }
 }
