@@ -5,6 +5,7 @@ use crate::hold;
 use crate::hosts::Hosts;
 use crate::procs::wait_for;
 use crate::status::{items, named_application};
+use crate::suite::IN_SPARKS_SQL;
 use firesteel_common::exclusion::ExclusionReason::{self, CutOff, FailsTasks, PortClosed, Slow, Stuck};
 use std::fmt;
 use std::path::Path;
@@ -174,8 +175,12 @@ impl Fault {
                 (grouping(&format!("t WHERE test_hold(k, 1, '{signals}') >= 0")), groups)
             }
             Moment::BeforeWrite(format) => {
-                let copy = format!("'{}/rows/'", output.display());
-                (format!("COPY t TO {copy} STORED AS {format}; {}", grouping(&copy)), groups)
+                let copy = format!("{}/rows", output.display());
+                let create = format!(
+                    "CREATE TABLE copied (k BIGINT, v BIGINT) USING {format} LOCATION '{copy}';
+                     INSERT INTO copied SELECT * FROM t;"
+                );
+                (create + &grouping(&format!("{format}.`{copy}`")), groups)
             }
             Moment::AfterCaching => {
                 let pause = format!("SELECT test_hold(k, 1, '{signals}') AS k FROM (VALUES (1)) AS one(k);");
@@ -184,8 +189,8 @@ impl Fault {
             Moment::AfterSpilling => {
                 let query = format!(
                     "SELECT count(*) AS n FROM
-                       (SELECT value, row_number() OVER (ORDER BY value % 1000, value) AS r FROM range({SORTED_ROWS}))
-                     WHERE test_hold(CAST(r AS BIGINT), 1, '{signals}') = value % 1000 * {} + value / 1000 + 1;",
+                       (SELECT id, row_number() OVER (ORDER BY id % 1000, id) AS r FROM range({SORTED_ROWS}))
+                     WHERE test_hold(CAST(r AS BIGINT), 1, '{signals}') = id % 1000 * {} + id div 1000 + 1;",
                     SORTED_ROWS / 1000
                 );
                 (query, format!("n\n{SORTED_ROWS}\n"))
@@ -206,6 +211,7 @@ impl Fault {
 
         let mut submit = cluster.submit(["-o", "csv", "--conf=firesteel.test.functions=true"]);
         submit.arg(format!("--num-executors={}", self.executors));
+        submit.arg(format!("--conf=spark.sql.warehouse.dir={}", cluster.dir().join("warehouse").display()));
         submit.arg(format!("--conf=firesteel.execution.mode={}", self.mode));
         if self.moment == Moment::AfterSpilling {
             submit.args(["--executor-memory=256m", "--conf=firesteel.executor.memoryFraction=0.03"]);
@@ -248,7 +254,7 @@ impl Fault {
 fn first_choice(hosts: &Hosts) -> usize {
     const PROBE: &str = "probe.sql";
     let cluster = &hosts.cluster;
-    let script = cluster.script(PROBE, "CACHE TABLE one AS SELECT * FROM range(1);");
+    let script = cluster.script(PROBE, &format!("{IN_SPARKS_SQL}CACHE TABLE one AS SELECT * FROM range(1);"));
     let run = Started::of(cluster.submit(["--num-executors=1"]).arg(script)).finish();
     assert_eq!(run.code, 0, "{}", run.stderr);
 

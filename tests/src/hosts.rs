@@ -3,6 +3,7 @@
 use crate::cluster::{Cluster, Run, binary};
 use crate::netns::Lab;
 use crate::procs;
+use crate::suite::{IN_SPARKS_SQL, parquet_view};
 use rustix::process::Signal;
 use std::cell::RefCell;
 use std::os::unix::fs::FileExt;
@@ -50,17 +51,14 @@ impl Hosts {
         Ok(Self { cluster: Cluster::start_on_hosts(Lab::new(hosts)?, cores), frozen: RefCell::default() })
     }
 
-    /// The statement that declares the table `t`. Each of its files has `file_bytes`, and the numbers `v` below `rows` in 30 groups `k`.
+    /// The start of a script that declares the table `t`. Each of its files has `file_bytes`, and the numbers `v` below `rows` in 30 groups `k`.
     pub fn sparse_table(&self, rows: u64, files: u64, file_bytes: u64) -> String {
         let small = self.cluster.dir().join("small.parquet");
-        run_locally(&format!(
-            "COPY (SELECT value % 30 AS k, value AS v FROM range({rows})) TO '{}'",
-            small.display()
-        ));
+        write_parquet(&format!("SELECT id % 30 AS k, id AS v FROM range({rows})"), &small);
 
         let directory = self.cluster.dir().join("t");
         write_sparse_files(&small, &directory, files, file_bytes);
-        format!("CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION '{}/';\n", directory.display())
+        IN_SPARKS_SQL.to_owned() + &parquet_view("t", &directory)
     }
 
     pub fn usage(&self) -> Usage {
@@ -270,6 +268,23 @@ pub fn run_locally(statement: &str) {
     let output = Command::new(binary("submit")).args(["--master", "local", "-e", statement]).output();
     let run = Run::of(output.expect("submit runs"));
     assert_eq!(run.code, 0, "{}", run.stderr);
+}
+
+/// Writes the rows of a query in Spark's SQL into one file.
+pub fn write_parquet(query: &str, file: &Path) {
+    let parent = file.parent().expect("a directory");
+    std::fs::create_dir_all(parent).expect("a directory");
+    let directory = tempfile::tempdir_in(parent).expect("a temporary directory");
+    let written = directory.path().join("rows");
+    run_locally(&format!(
+        "{IN_SPARKS_SQL}INSERT OVERWRITE DIRECTORY '{}' USING parquet SELECT /*+ COALESCE(1) */ * FROM ({query})",
+        written.display()
+    ));
+
+    let mut paths =
+        std::fs::read_dir(written).expect("the rows").map(|entry| entry.expect("an entry").path());
+    let part = paths.find(|path| path.extension().is_some_and(|extension| extension == "parquet"));
+    std::fs::rename(part.expect("a file of rows"), file).expect("a new name");
 }
 
 /// Fills `directory` with names for the content of one file.

@@ -7,7 +7,7 @@ use crate::statements::run_all;
 use crate::suite::{self, Suite};
 use std::ffi::OsStr;
 use std::fmt::{self, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The values of `firesteel.execution.mode`.
@@ -50,6 +50,11 @@ impl Query {
         share.take(texts.map(|(number, text)| Self::new(suite, number, &text)))
     }
 
+    /// Spark quotes a name with backticks. A view lasts only as long as its script.
+    pub fn in_sparks_sql(&self) -> String {
+        self.sql.replace('"', "`").replace("create view", "create temporary view")
+    }
+
     fn new(suite: Suite, number: u32, text: &str) -> Self {
         let columns = column_count(suite, number);
         let text = suite::with_small_parameters(suite, number, text);
@@ -80,6 +85,7 @@ impl fmt::Display for Query {
 /// Queries with the results that they must have.
 pub struct Matrix {
     suite: Suite,
+    data: PathBuf,
     tables: String,
     queries: Vec<Query>,
     expected: Vec<Table>,
@@ -89,7 +95,10 @@ impl Matrix {
     /// Makes the data of `scale` where there is none, and runs the share in one process. Each test computes
     /// only the results that it compares, so tests need no common cache.
     pub fn new(suite: Suite, scale: f64, share: Share) -> Self {
-        let tables = suite.tables(&suite.data(scale));
+        let data = suite.data(scale);
+        // At this scale some queries of TPC-DS divide by zero, in Spark too.
+        let tables =
+            format!("{}SET spark.sql.ansi.enabled = {};\n", suite.views(&data), suite != suite::TPCDS);
         let queries = Query::of(suite, share);
 
         let dir = tempfile::tempdir().expect("temporary directory");
@@ -106,14 +115,14 @@ impl Matrix {
             assert!(!table.rows.is_empty(), "{query} has no rows, and so proves little");
             expected.push(table);
         }
-        Self { suite, tables, queries, expected }
+        Self { suite, data, tables, queries, expected }
     }
 
     /// The same queries over tables that are cached first.
     pub fn over_cached_tables(mut self) -> Self {
-        let names = self.tables.lines().filter_map(|line| line.strip_prefix("CREATE EXTERNAL TABLE "));
-        let cached: String =
-            names.filter_map(|rest| Some(format!("CACHE TABLE {};\n", rest.split(' ').next()?))).collect();
+        let cached = String::from_iter(
+            suite::table_names(&self.data).iter().map(|name| format!("CACHE TABLE {name};\n")),
+        );
         assert!(!cached.is_empty(), "{}", self.tables);
         self.tables += &cached;
         self
@@ -156,5 +165,5 @@ impl Matrix {
 }
 
 fn texts_of(queries: &[Query]) -> Vec<String> {
-    queries.iter().map(|query| query.sql.clone()).collect()
+    queries.iter().map(|query| query.in_sparks_sql()).collect()
 }

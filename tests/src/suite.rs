@@ -37,7 +37,7 @@ pub const STAGED: &[&str] = &[
 
 /// A script that runs until it is stopped: a cross join that no machine finishes, counted so that no row comes out.
 pub fn endless(cluster: &Cluster) -> PathBuf {
-    let tables = TPCH.tables(&TPCH.data(0.01));
+    let tables = TPCH.views(&TPCH.data(0.01));
     let sql = format!(
         "{tables}SELECT sum(a.l_orderkey % 7 + b.l_partkey % 5 + c.l_suppkey % 3)
            FROM lineitem a JOIN lineitem b ON a.l_linenumber = b.l_linenumber
@@ -53,6 +53,23 @@ pub fn self_join(condition: &str) -> String {
            ON a.l_suppkey = b.l_suppkey AND a.l_linenumber = b.l_linenumber AND a.l_shipmode = b.l_shipmode
            WHERE {condition};\n"
     )
+}
+
+/// The first statement of a script in Spark's SQL.
+pub const IN_SPARKS_SQL: &str = "SET firesteel.sql.dialect = spark;\n";
+
+pub fn parquet_view(name: &str, path: &Path) -> String {
+    format!("CREATE TEMPORARY VIEW {name} USING parquet OPTIONS (path '{}');\n", path.display())
+}
+
+pub fn table_names(data: &Path) -> Vec<String> {
+    let entries = std::fs::read_dir(data).unwrap_or_else(|e| panic!("{}: {e}", data.display()));
+    let mut names: Vec<String> = entries
+        .filter_map(|entry| entry.expect("entry").file_name().into_string().ok())
+        .filter(|name| !name.starts_with('.'))
+        .collect();
+    names.sort();
+    names
 }
 
 impl Suite {
@@ -75,18 +92,19 @@ impl Suite {
         self.numbers().map(read).collect()
     }
 
-    /// `CREATE EXTERNAL TABLE` for every table under `data`.
+    /// `CREATE EXTERNAL TABLE` for every table under `data`, in the default dialect.
     pub fn tables(self, data: &Path) -> String {
-        let entries = std::fs::read_dir(data).unwrap_or_else(|e| panic!("{}: {e}", data.display()));
-        let mut names: Vec<String> = entries
-            .filter_map(|entry| entry.expect("entry").file_name().into_string().ok())
-            .filter(|name| !name.starts_with('.'))
-            .collect();
-        names.sort();
-        let table = |name: &String| {
+        let table = |name: String| {
             format!("CREATE EXTERNAL TABLE {name} STORED AS PARQUET LOCATION '{}/{name}/';\n", data.display())
         };
-        names.iter().map(table).collect()
+        table_names(data).into_iter().map(table).collect()
+    }
+
+    /// The start of a script in Spark's SQL, with a view for every table under `data`.
+    pub fn views(self, data: &Path) -> String {
+        let views = table_names(data).into_iter().map(|name| parquet_view(&name, &data.join(&name)));
+        // Otherwise tables as small as the tests' are read by one task.
+        format!("{IN_SPARKS_SQL}SET spark.sql.files.openCostInBytes = 0;\n{}", String::from_iter(views))
     }
 
     /// Makes the data of a scale once per target directory and returns its place.

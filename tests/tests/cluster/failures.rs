@@ -62,7 +62,7 @@ fn an_executor_killed_mid_query_is_replaced_and_the_query_ends_right() {
 #[test]
 fn a_query_survives_an_executor_and_returns_the_right_rows() {
     let cluster = Cluster::start(2, 2);
-    let tables = TPCH.tables(&TPCH.data(0.01));
+    let tables = TPCH.views(&TPCH.data(0.01));
     let script = cluster.script("join.sql", &format!("{tables}{}", self_join("true")));
     let expected = cluster.csv("cluster", &script, &[]);
     let signals = hold::signals(&cluster, "signals");
@@ -94,7 +94,7 @@ fn a_query_survives_an_executor_and_returns_the_right_rows() {
 #[test]
 fn what_fails_before_a_row_has_left_is_tried_again_in_every_mode() {
     let cluster = Cluster::start(2, 1);
-    let tables = TPCH.tables(&TPCH.data(0.01));
+    let tables = TPCH.views(&TPCH.data(0.01));
     let query = |value: &str| {
         format!("{tables}SELECT l_linenumber AS k, sum({value}) AS s FROM lineitem GROUP BY k ORDER BY k;\n")
     };
@@ -128,7 +128,7 @@ fn an_executor_that_the_driver_cannot_reach_is_told_of() {
         let signals = signals.display();
         format!("SELECT count(*) AS n FROM lineitem WHERE test_hold(l_linenumber, 1, '{signals}') > 0;\n")
     };
-    let sql = format!("{}{}{}", TPCH.tables(&TPCH.data(0.01)), held(&first), held(&second));
+    let sql = format!("{}{}{}", TPCH.views(&TPCH.data(0.01)), held(&first), held(&second));
     let child = Started::of(cluster.submit(STAGED).arg(cluster.script("silent.sql", &sql)));
     let both = hold::wait(&cluster, &first, 2);
     let silent = cluster.executor(*both.first().unwrap()).pid;
@@ -151,15 +151,16 @@ fn an_executor_that_the_driver_cannot_reach_is_told_of() {
 #[test]
 fn an_application_stopped_while_it_writes_leaves_nothing_beside_its_target() {
     let cluster = Cluster::start(1, 1);
-    let tables = TPCH.tables(&TPCH.data(0.01));
+    let tables = TPCH.views(&TPCH.data(0.01));
     for mode in ["client", "cluster"] {
         let signals = hold::signals(&cluster, mode);
         let home = cluster.dir().join(format!("written-{mode}"));
         std::fs::create_dir(&home).unwrap();
         let sql = format!(
-            "{tables}COPY (SELECT test_hold(o_orderkey, 1, '{}') AS k FROM orders) TO '{}/out/' STORED AS PARQUET;\n",
-            signals.display(),
-            home.display()
+            "{tables}INSERT OVERWRITE DIRECTORY '{}/out' USING parquet
+               SELECT test_hold(o_orderkey, 1, '{}') AS k FROM orders;\n",
+            home.display(),
+            signals.display()
         );
         let script = cluster.script(&format!("{mode}.sql"), &sql);
         let flags = ["--deploy-mode", mode, "--num-executors", "1"];
@@ -191,7 +192,7 @@ fn an_application_stopped_while_it_writes_leaves_nothing_beside_its_target() {
 #[test]
 fn an_executor_killed_while_it_writes_leaves_no_row_twice_and_nothing_beside() {
     let cluster = Cluster::start(1, 1);
-    let tables = TPCH.tables(&TPCH.data(0.01));
+    let tables = TPCH.views(&TPCH.data(0.01));
     let script = cluster.script("count.sql", &format!("{tables}SELECT count(*) AS n FROM orders;\n"));
     let expected = cluster.csv("client", &script, &[]);
     let home = cluster.dir().join("written");
@@ -202,9 +203,9 @@ fn an_executor_killed_while_it_writes_leaves_no_row_twice_and_nothing_beside() {
         let script = cluster.script(
             &format!("{mode}.sql"),
             &format!(
-                "{tables}COPY (SELECT test_hold(o_orderkey, 1, '{0}') AS k FROM orders) TO '{1}/' STORED AS PARQUET;
-                 CREATE EXTERNAL TABLE copied STORED AS PARQUET LOCATION '{1}/';
-                 SELECT count(*) AS n FROM copied;\n",
+                "{tables}INSERT OVERWRITE DIRECTORY '{1}' USING parquet
+                   SELECT test_hold(o_orderkey, 1, '{0}') AS k FROM orders;
+                 SELECT count(*) AS n FROM parquet.`{1}`;\n",
                 signals.display(),
                 target.display()
             ),
@@ -447,7 +448,7 @@ fn two_masters_on_one_directory_and_a_duplicate_worker_are_refused() {
 fn a_reader_that_goes_away_is_no_error_to_shout_about() {
     let cluster = Cluster::start(1, 2);
     let data = TPCH.data(0.01);
-    let script = cluster.script("all.sql", &format!("{}SELECT * FROM lineitem", TPCH.tables(&data)));
+    let script = cluster.script("all.sql", &format!("{}SELECT * FROM lineitem", TPCH.views(&data)));
     for mode in ["client", "cluster"] {
         let mut child = Started::of(cluster.submit(["--deploy-mode", mode, "-o", "csv"]).arg(&script));
         let mut first = [0; 10];

@@ -1,6 +1,6 @@
 //! Workers on separate hosts: what shuffles and broadcasts cost.
 
-use firesteel_tests::hosts::{Hosts, run_locally};
+use firesteel_tests::hosts::{Hosts, write_parquet};
 use firesteel_tests::not_tested;
 
 const GIB: u64 = 1 << 30;
@@ -32,10 +32,7 @@ fn a_broadcast_crosses_the_network_once_for_each_executor() {
     let Some(hosts) = hosts(2, 2) else { return };
     hosts.sparse_table(100, 24, GIB / 8);
     let names = hosts.cluster.dir().join("names.parquet");
-    run_locally(&format!(
-        "COPY (SELECT value AS v, md5(CAST(value AS VARCHAR)) AS name FROM range({ROWS})) TO '{}'",
-        names.display()
-    ));
+    write_parquet(&format!("SELECT id AS v, md5(string(id)) AS name FROM range({ROWS})"), &names);
 
     let big = hosts.cluster.dir().join("t");
     // For the second join each task builds its own table, and the third is a range join.

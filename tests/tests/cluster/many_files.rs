@@ -2,7 +2,7 @@
 
 use firesteel_tests::Share;
 use firesteel_tests::cluster::Cluster;
-use firesteel_tests::hosts::{link_copies, run_locally};
+use firesteel_tests::hosts::{link_copies, write_parquet};
 
 const DAYS: u64 = 3;
 /// Together they are just over `UNBUNDLED_FILES_MAX`.
@@ -15,7 +15,7 @@ fn table(cluster: &Cluster) -> String {
     std::fs::create_dir(&table).unwrap();
     for day in 0..DAYS {
         let original = cluster.dir().join(format!("{day}.parquet"));
-        run_locally(&format!("COPY (SELECT {} AS v) TO '{}'", 10 * day, original.display()));
+        write_parquet(&format!("SELECT {}L AS v", 10 * day), &original);
         link_copies(&original, &table.join(format!("day={day}")), FILES_PER_DAY);
     }
     table.display().to_string()

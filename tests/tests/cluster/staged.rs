@@ -35,7 +35,7 @@ impl Lab {
     }
 
     fn tables(&self) -> String {
-        TPCH.tables(&TPCH.data(0.01))
+        TPCH.views(&TPCH.data(0.01))
     }
 
     fn submit(&self, sql: &str, more: &[&str]) -> Started {
@@ -49,7 +49,7 @@ impl Lab {
         let lines: String = (0..rows).map(|n| format!("{},{n:06}\n", n % 7)).collect();
         std::fs::write(&file, format!("k,v\n{lines}")).unwrap();
         format!(
-            "CREATE EXTERNAL TABLE many STORED AS CSV LOCATION '{}' OPTIONS ('format.has_header' 'true');\n",
+            "CREATE TEMPORARY VIEW many (k BIGINT, v BIGINT) USING csv OPTIONS (path '{}', header true);\n",
             file.display()
         )
     }
@@ -387,7 +387,7 @@ fn an_error_of_the_query_itself_is_not_repeated() {
     let lab = Lab::start(1, 1);
     let run = lab.submit("SELECT sum(100 / (l_linenumber - l_linenumber)) FROM lineitem;", &[]).finish();
     assert_eq!(run.code, 1);
-    assert!(run.stderr.to_lowercase().contains("divide by zero"), "{}", run.stderr);
+    assert!(run.stderr.contains("DIVIDE_BY_ZERO"), "{}", run.stderr);
     let status = status(&lab.cluster, &only_application(&lab.cluster));
     assert!(stages(&status).all(|stage| stage["again"] == 0), "{status:#}");
 }
@@ -397,12 +397,10 @@ fn a_directory_is_written_once_however_often_its_task_runs() {
     let lab = Lab::start(2, 1);
     let out = lab.cluster.dir().join("out");
     let sql = format!(
-        "COPY (SELECT test_fail(l_orderkey, '{}', 1) AS l_orderkey, l_comment FROM lineitem ORDER BY l_comment)
-           TO '{}/' STORED AS PARQUET;
-         CREATE EXTERNAL TABLE copied STORED AS PARQUET LOCATION '{}/';
-         SELECT count(*) AS n, count(DISTINCT l_orderkey) AS o FROM copied;",
+        "INSERT OVERWRITE DIRECTORY '{1}' USING parquet
+           SELECT test_fail(l_orderkey, '{0}', 1) AS l_orderkey, l_comment FROM lineitem ORDER BY l_comment;
+         SELECT count(*) AS n, count(DISTINCT l_orderkey) AS o FROM parquet.`{1}`;",
         lab.signals.display(),
-        out.display(),
         out.display()
     );
     let copied = lab.finish(lab.submit(&sql, &[])).stdout;
@@ -431,7 +429,7 @@ fn a_working_set_of_four_times_the_memory_finishes_staged_and_auto() {
            SELECT sum(r % 1000 * l_linenumber) AS s FROM
              (SELECT row_number() OVER (ORDER BY l_comment, l_orderkey, l_linenumber) AS r, * FROM lineitem)
              WHERE l_shipinstruct <> l_comment;\n",
-        TPCH.tables(&TPCH.data(0.1))
+        TPCH.views(&TPCH.data(0.1))
     );
     let script = cluster.script("large.sql", &sql);
     let expected =
@@ -528,15 +526,15 @@ fn compressed_text_files_are_read_whole_in_both_modes() {
                 file.display()
             );
             reads += &format!(
-                "CREATE EXTERNAL TABLE {format}_{compression} STORED AS {format} LOCATION '{}/'
-                   OPTIONS ('format.compression' '{compression}');
-                 SELECT count(*) AS n, sum(l_orderkey) AS k, sum(length(l_comment)) AS c FROM {format}_{compression};\n",
+                "SELECT count(*) AS n, sum(l_orderkey) AS k, sum(length(l_comment)) AS c
+                   FROM {format}.`{}` WITH (header true, inferSchema true, escape '\"');\n",
                 dir.display()
             );
             files.push((file, magic));
         }
     }
-    lab.finish(lab.submit(&writes, &["--name", "write"]));
+    let writes = lab.cluster.script("write.sql", &(TPCH.tables(&TPCH.data(0.01)) + &writes));
+    lab.cluster.csv("client", &writes, &[]);
     for (file, magic) in files {
         assert!(std::fs::read(&file).unwrap().starts_with(magic), "{}", file.display());
         for copy in 1..3 {

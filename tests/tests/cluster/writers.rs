@@ -1,7 +1,7 @@
 //! The numbers of tasks and of files follow the bytes that are written, not the cores that write them.
 
 use firesteel_tests::cluster::Cluster;
-use firesteel_tests::hosts::{parquet_files, run_locally};
+use firesteel_tests::hosts::{parquet_files, write_parquet};
 use firesteel_tests::status::{named_application, stages};
 
 const ROWS: u64 = 90_000;
@@ -44,8 +44,8 @@ fn files_written(
 fn cluster_with_source() -> Cluster {
     let cluster = Cluster::start(3, 2);
     for file in 0..6 {
-        let rows = format!("SELECT value AS id, value % 30 AS day FROM range({file}, {ROWS}, 6)");
-        run_locally(&format!("COPY ({rows}) TO '{}/source/{file}.parquet'", cluster.dir().display()));
+        let rows = format!("SELECT id, id % 30 AS day FROM range({file}, {ROWS}, 6)");
+        write_parquet(&rows, &cluster.dir().join(format!("source/{file}.parquet")));
     }
     cluster
 }
