@@ -51,6 +51,8 @@ pub struct ObservedInPlan {
     /// The aggregates in the metrics, each with its function and with what the tasks are told of it.
     calls: Vec<(Expr, Arc<AggregateUDF>, ObservedCall)>,
     schema: SchemaRef,
+    /// The observed rows and their metrics, of which [`Observed::metrics`] is made anew if a limit ends them.
+    query: Box<(Rows, Vec<Value>)>,
 }
 
 /// An aggregate of columns.
@@ -208,7 +210,7 @@ impl Resolver<'_> {
 
     /// Spark stops reading at the last row that a limit needs, so an `observe` below a filter sees no later one.
     /// Whole batches pass here, so a query finds that row first, and the observed rows end there.
-    pub(crate) fn end_observed_rows_at_limit(&self, rows: &mut Rows, wanted: usize) -> Result<()> {
+    pub(crate) fn end_observed_rows_at_limit(&mut self, rows: &mut Rows, wanted: usize) -> Result<()> {
         let Some((node, marker)) = observed_below_filter(rows).filter(|_| wanted > 0) else { return Ok(()) };
         let input = node.inputs()[0].clone();
         let mut observed = Rows { order: marker.order.clone(), ..Rows::new(input, Vec::new()) };
@@ -223,8 +225,21 @@ impl Resolver<'_> {
         let Some(last) = last else { return Ok(()) };
 
         observed.keep_where(by_id(&index).lt_eq(lit(last)))?;
+        self.measure_only(&marker.id, &observed.plan)?;
         let ended = node.with_new_exprs(node.expressions(), vec![observed.plan])?;
         rows.plan = with_marker_replaced(&rows.plan, node, &ended, &[])?;
+        Ok(())
+    }
+
+    /// A limit may end a query before each partition has reported. The metrics' own query then has to see the same rows.
+    fn measure_only(&mut self, id: &MetricsId, plan: &LogicalPlan) -> Result<()> {
+        for at in 0..self.observed.len() {
+            let in_plan =
+                self.observed[at].in_plan.as_ref().filter(|own| Arc::as_ptr(&own.id) == id.as_ptr());
+            let Some((mut rows, values)) = in_plan.map(|own| (*own.query).clone()) else { continue };
+            rows.plan = plan.clone();
+            self.observed[at].metrics = self.aggregate(rows.into_batch(), Vec::new(), values)?.into();
+        }
         Ok(())
     }
 
@@ -234,7 +249,8 @@ impl Resolver<'_> {
         id: Arc<String>,
         values: Vec<Value>,
     ) -> Result<Option<ObservedInPlan>> {
-        let metrics = Vec::from_iter(values.into_iter().map(|value| value.typed.expr));
+        let metrics = Vec::from_iter(values.iter().map(|value| value.typed.expr.clone()));
+        let query = Box::new((rows.clone(), values));
         let aggregates = parts(&metrics, is_aggregate);
         let needs_a_sort = |call: &Expr| {
             matches!(call, Expr::AggregateFunction(AggregateFunction { func, params })
@@ -272,7 +288,7 @@ impl Resolver<'_> {
         let described = calls.iter().map(|(.., call)| call.clone()).collect();
         let marker = ObservedRows { id: Arc::downgrade(&id), calls: described, order: rows.order.clone() };
         rows.step(|plan| marker.above(plan))?;
-        Ok(Some(ObservedInPlan { id, metrics, calls, schema: Arc::clone(rows.plan.schema().inner()) }))
+        Ok(Some(ObservedInPlan { id, metrics, calls, schema: Arc::clone(rows.plan.schema().inner()), query }))
     }
 }
 
