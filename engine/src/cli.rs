@@ -217,8 +217,15 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
                 runtime(cores)?.block_on(spark::one_process::run(&script, &text, conf, cores, output))?;
                 return Ok(0);
             }
-            let run =
-                local::LocalRun { script, settings, cores, output, scratch: std::env::temp_dir(), registry };
+            let run = local::LocalRun {
+                script,
+                text,
+                settings,
+                cores,
+                output,
+                scratch: std::env::temp_dir(),
+                registry,
+            };
             let durations = runtime(cores)?.block_on(local::run(run))?;
             if timings {
                 let millis: Vec<f64> = durations.iter().map(|d| d.as_secs_f64() * 1e3).collect();

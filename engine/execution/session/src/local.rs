@@ -39,6 +39,7 @@ use std::time::{Duration, Instant};
 
 pub struct LocalRun {
     pub script: PathBuf,
+    pub text: String,
     pub settings: Settings,
     pub cores: usize,
     pub output: OutputFormat,
@@ -218,9 +219,7 @@ pub fn run(run: LocalRun) -> futures::future::LocalBoxFuture<'static, Result<Tim
 async fn run_statements(mut run: LocalRun) -> Result<Timings, String> {
     run.settings.working_directory = run.settings.working_directory.or(std::env::current_dir().ok());
     let name = run.script.display().to_string();
-    let sql = firesteel_common::text::decode_read(std::fs::read(&run.script))
-        .map_err(|e| format!("cannot read {name}: {e}"))?;
-    let statements = script::parse(&name, &sql).map_err(|e| e.to_string())?;
+    let statements = script::parse(&name, &run.text).map_err(|e| e.to_string())?;
     let LocalSession(session) = LocalSession::new(&run.settings, run.cores, &run.scratch, &run.registry)
         .map_err(|e| e.to_string())?;
     let mut writer = ResultWriter::new(io::BufWriter::new(io::stdout()), run.output);
