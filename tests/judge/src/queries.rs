@@ -56,6 +56,10 @@ impl Statement {
         Self { settings: self.settings.clone() + "EXPLAIN ", write: None, ..self.clone() }
     }
 
+    pub fn is_explained(&self) -> bool {
+        self.settings.ends_with("EXPLAIN ")
+    }
+
     pub fn is_ordered(&self) -> bool {
         self.order.is_some()
     }

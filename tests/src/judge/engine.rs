@@ -169,15 +169,16 @@ fn ask(
 ) -> Vec<Outcome> {
     let dir = tempfile::tempdir().expect("temporary directory");
     let Some(first) = questions.first() else { return Vec::new() };
+    let header = if first.statement.is_explained() { "plan" } else { "c0" };
     let place = |index| dir.path().join(format!("written-{index}")).display().to_string();
     let texts = questions.iter().enumerate().map(|(index, question)| {
         rules::set(rules_off(question)) + &question.statement.text(&place(index)).firesteel
     });
     if questions.iter().all(|question| std::ptr::eq(question.world, first.world)) {
-        return run_all(dir.path(), &first.world.declarations(), &texts.collect::<Vec<_>>(), "c0", run);
+        return run_all(dir.path(), &first.world.declarations(), &texts.collect::<Vec<_>>(), header, run);
     }
     // Any of them may be the first of a script.
     let queries: Vec<String> =
         questions.iter().zip(texts).map(|(question, text)| question.world.declarations() + &text).collect();
-    run_all(dir.path(), "", &queries, "c0", run)
+    run_all(dir.path(), "", &queries, header, run)
 }
