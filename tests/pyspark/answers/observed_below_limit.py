@@ -20,3 +20,8 @@ for name, query in queries.items():
     observation = Observation()
     query(spark.range(0, 1000, 1, 1).observe(observation, F.count("*").alias("rows"), F.sum("id").alias("sum")))
     print(name, observation.get)
+
+# Rows of many batches.
+observation = Observation()
+many = spark.range(0, 1_000_000, 1, 1).observe(observation, F.count("*").alias("rows"))
+print([row.id for row in many.offset(70_000).limit(3).collect()], observation.get)

@@ -21,12 +21,14 @@ use datafusion::error::Result as EngineResult;
 use datafusion::logical_expr::expr::{AggregateFunction, NullTreatment};
 use datafusion::logical_expr::registry::FunctionRegistry;
 use datafusion::logical_expr::simplify::SimplifyContext;
-use datafusion::logical_expr::{Accumulator, AggregateUDF, Expr, LogicalPlan, LogicalPlanBuilder, lit};
+use datafusion::logical_expr::{
+    Accumulator, AggregateUDF, Expr, LogicalPlan, LogicalPlanBuilder, SkipType, lit,
+};
 use datafusion::optimizer::simplify_expressions::ExprSimplifier;
 use datafusion::physical_expr::aggregate::AggregateExprBuilder;
 use datafusion::physical_expr::expressions::col;
 use datafusion::physical_plan::ExecutionPlan;
-use firesteel_operators::{PlansItself, step_as, step_of};
+use firesteel_operators::{Numbering, PlansItself, step_as, step_of};
 use firesteel_spark_functions::{evaluate, observes_order};
 use firesteel_spark_tree::{Condition, Expression, SqlConf};
 use serde::{Deserialize, Serialize};
@@ -217,6 +219,19 @@ impl Resolver<'_> {
         let index = observed.index_among(Vec::new(), &self.session.conf)?;
         let index = self.id(&mut observed, index)?;
 
+        // Positions are counted in the streams as they come, and an index below them would deal the rows anew.
+        let above = || std::iter::successors(Some(&rows.plan), |step| step.inputs().first().copied());
+        let above = || above().take_while(|step| !std::ptr::eq(*step, node));
+        if above().any(|step| Numbering::of(step).is_some()) {
+            let Some(skipped) = above().map(skipped_rows).sum::<Option<i64>>() else { return Ok(()) };
+            observed.keep_where(by_id(&index).lt(lit(skipped.saturating_add_unsigned(wanted as u64))))?;
+            self.measure_only(&marker.id, &observed.plan)?;
+            for own in &mut self.observed {
+                own.in_plan.take_if(|own| Arc::as_ptr(&own.id) == marker.id.as_ptr());
+            }
+            return Ok(());
+        }
+
         let passing = with_marker_replaced(&rows.plan, node, &observed.plan, std::slice::from_ref(&index))?;
         let sorted = LogicalPlanBuilder::from(passing).project([by_id(&index)])?.sort_by([by_id(&index)])?;
         let found = self.catalog.current_rows(sorted.limit(wanted - 1, Some(1))?.build()?)?;
@@ -289,6 +304,18 @@ impl Resolver<'_> {
         let marker = ObservedRows { id: Arc::downgrade(&id), calls: described, order: rows.order.clone() };
         rows.step(|plan| marker.above(plan))?;
         Ok(Some(ObservedInPlan { id, metrics, calls, schema: Arc::clone(rows.plan.schema().inner()), query }))
+    }
+}
+
+/// How many rows a step leaves out at the start. `None` if that depends on their values.
+fn skipped_rows(step: &LogicalPlan) -> Option<i64> {
+    match step {
+        LogicalPlan::Filter(_) | LogicalPlan::Unnest(_) => None,
+        LogicalPlan::Limit(offset) => match offset.get_skip_type().ok()? {
+            SkipType::Literal(rows) => i64::try_from(rows).ok(),
+            SkipType::UnsupportedExpr => None,
+        },
+        _ => Some(0),
     }
 }
 
