@@ -1,13 +1,13 @@
 //! `conf key=value;` before a script's SQL, as hosted Sparks take it.
 
-use crate::settings::{DIALECT, Property};
+use crate::settings::Property;
 
 /// The cores of each size, which has 4 GiB for each.
 const SIZES: [(&str, u32); 4] = [("small", 1), ("medium", 2), ("large", 4), ("xlarge", 8)];
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ConfLines {
-    /// As if given with `--conf`. They choose Spark's dialect.
+    /// As if given with `--conf`.
     pub properties: Vec<Property>,
     /// Settings of a hosted service, which mean nothing here.
     pub ignored: Vec<String>,
@@ -56,7 +56,6 @@ pub fn take(script: &mut String) -> Result<ConfLines, InvalidConfLine> {
         rest = after;
     }
     if rest.len() < script.len() {
-        lines.properties.insert(0, Property::of(DIALECT.about.name, "spark"));
         *script = kept + rest;
     }
     Ok(lines)
@@ -88,10 +87,7 @@ mod tests {
         assert_eq!(script, "-- nightly\n\n \nSELECT 1; conf d=e;");
         let said: Vec<_> =
             lines.properties.iter().map(|said| format!("{}={}", said.key, said.value)).collect();
-        assert_eq!(
-            said,
-            ["firesteel.sql.dialect=spark", "spark.executor.cores=2", "spark.executor.memory=8g", "a.b=x;y"]
-        );
+        assert_eq!(said, ["spark.executor.cores=2", "spark.executor.memory=8g", "a.b=x;y"]);
         assert_eq!(lines.ignored, ["spark.adb.c"]);
     }
 

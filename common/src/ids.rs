@@ -1,5 +1,6 @@
 //! Identifiers. Each is safe as a path component and as a word in a command line.
 
+use crate::words::utc;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
@@ -113,24 +114,7 @@ impl WorkerId {
 
 /// `YYYYMMDDhhmmss` in UTC.
 fn compact_utc(ms: u64) -> String {
-    let secs = ms / 1000;
-    let (year, month, day) = utc_date(ms);
-    let rest = secs % 86_400;
-    format!("{year:04}{month:02}{day:02}{:02}{:02}{:02}", rest / 3600, rest / 60 % 60, rest % 60)
-}
-
-/// Year, month (1 to 12) and day of a moment in milliseconds since 1970 (UTC), by the proleptic Gregorian calendar
-/// (days-to-civil after H. Hinnant).
-pub fn utc_date(ms: u64) -> (i64, i64, i64) {
-    let z = (ms / 86_400_000) as i64 + 719_468;
-    let era = z.div_euclid(146_097);
-    let doe = z.rem_euclid(146_097);
-    let yoe = (doe - doe / 1460 + doe / 36_524 - doe / 146_096) / 365;
-    let doy = doe - (365 * yoe + yoe / 4 - yoe / 100);
-    let mp = (5 * doy + 2) / 153;
-    let day = doy - (153 * mp + 2) / 5 + 1;
-    let month = if mp < 10 { mp + 3 } else { mp - 9 };
-    (yoe + era * 400 + i64::from(month <= 2), month, day)
+    utc(ms).format("%Y%m%d%H%M%S").to_string()
 }
 
 /// An executor: its application and a number that is never used twice within it. A replacement gets a new number.

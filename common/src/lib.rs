@@ -7,6 +7,7 @@ pub mod allocation;
 mod application;
 pub mod aws;
 pub mod conf_lines;
+pub mod dialect;
 mod duration;
 pub mod exclusion;
 pub mod grants;
@@ -55,7 +56,7 @@ pub use application::{
 pub use duration::parse_duration;
 pub use hex::hex;
 pub use hint::{split_hint, with_hint};
-pub use ids::{ApplicationId, Epoch, ExecutorId, InvalidId, ProcessId, WorkerId, utc_date};
+pub use ids::{ApplicationId, Epoch, ExecutorId, InvalidId, ProcessId, WorkerId};
 pub use launch::{
     Authorities, DriverLaunch, ExecutorLaunch, PROGRAM_ENVIRONMENT, ProgramEnvironment, ProgramLaunch,
     ShuffleLaunch,

@@ -88,16 +88,6 @@ pub(crate) fn after_comments(script: &str) -> &str {
     rest
 }
 
-/// Whether an SQL script begins with `SET firesteel.sql.dialect = spark`.
-pub fn names_spark_dialect(script: &str) -> bool {
-    let first = after_comments(script)
-        .chars()
-        .take_while(|c| *c != ';')
-        .filter(|c| !c.is_whitespace() && *c != '\'')
-        .take(64);
-    first.collect::<String>().eq_ignore_ascii_case(&format!("set{}=spark", settings::DIALECT.about.name))
-}
-
 /// Whether executors have to be started with this setting, or the master has to know it.
 pub fn shapes_application(key: &str) -> bool {
     let shape = [

@@ -29,9 +29,14 @@ pub type Tables = BTreeMap<String, Vec<String>>;
 
 /// The name of each script from the console.
 pub const CONSOLE_SCRIPT: &str = "console.sql";
-/// The console adds a last line to a script: this, and the user's tables as JSON. As a comment it leaves the numbers of lines alone, and
-/// older drivers pass over it.
-pub const CONSOLE_TABLES: &str = "\n-- tables of the console: ";
+/// The last line that the console adds to a script. As a comment it leaves the numbers of lines alone.
+pub const CONSOLE_MARK: &str = "\n-- tables of the console: []";
+
+/// The script as it was typed, if it comes from the console. Masters of release 0.6 list tables in the brackets.
+pub fn typed_in_console(script: &str) -> Option<&str> {
+    let (typed, rest) = script.rsplit_once(CONSOLE_MARK.trim_end_matches(']'))?;
+    (!rest.contains('\n')).then_some(typed)
+}
 
 /// What stands in the place of a script's path where there is none.
 pub const COMMAND_LINE: &str = "command line";

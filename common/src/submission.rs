@@ -1,5 +1,6 @@
 //! From settings and what they belong to to a specification: the one way for everybody who takes submissions.
 
+use crate::dialect::{OldDialect, SPARK};
 use crate::settings::{self, InvalidSetting, Property, Reader, Setting, check};
 use crate::{
     ApplicationKind, ApplicationSpec, DeployMode, ExecutorCount, InvalidSpec, OutputFormat, Resources,
@@ -52,18 +53,27 @@ pub enum InvalidSubmission {
     )]
     NotForSpark,
     #[error(transparent)]
+    Dialect(#[from] OldDialect),
+    #[error(transparent)]
     Spec(#[from] InvalidSpec),
 }
 
 impl Submission {
     pub fn resolve(self) -> Result<Resolved, InvalidSubmission> {
-        let dialect = self
-            .layers
-            .iter()
-            .find_map(|layer| layer.iter().rfind(|said| said.key == settings::DIALECT.about.name));
-        let speaks_spark = self.kind.uses_spark_connect()
-            || dialect.is_some_and(|said| settings::DIALECT.value(said) == Ok(settings::Dialect::Spark));
-        let (mut layers, travelling, mut ignored) = sorted(&self.layers, speaks_spark);
+        let (mut layers, mut travelling) = sorted(&self.layers);
+        if travelling
+            .get(settings::DIALECT.about.name)
+            .is_some_and(|said| said.value.eq_ignore_ascii_case("firesteel"))
+        {
+            return Err(OldDialect.into());
+        }
+        if self.kind == ApplicationKind::Sql {
+            let record = Property {
+                origin: "built-in".to_owned(),
+                ..Property::of(settings::DIALECT.about.name, SPARK)
+            };
+            travelling.entry(record.key.clone()).or_insert(record);
+        }
         for property in travelling.values().filter(|property| !property.key.starts_with("spark.")) {
             check(property, self.kind.may_have_own_settings())?;
         }
@@ -83,6 +93,7 @@ impl Submission {
         let executors = executors(&mut layers, kind.executors())?;
         let asked =
             layers.find(&settings::SUPERVISE).is_some_and(|p| p.origin == settings::SUPERVISE.about.flag);
+        let mut ignored = Vec::new();
         let mut supervise = layers.decide(&settings::SUPERVISE)?;
         if supervise && deploy_mode == DeployMode::Client && !asked {
             // As in Spark, where it is one of the settings that mean something in cluster mode only.
@@ -129,19 +140,15 @@ fn is_renamed(key: &str) -> bool {
     key.starts_with("spark.") && crate::pyspark::our_name(key).is_some()
 }
 
-/// What says what is submitted, by layer; what goes along; and the names of what means nothing here. An application that `speaks_spark`
-/// takes all of Spark's settings along: its session reads some, and the script may ask for any.
-fn sorted(layers: &[Vec<Property>], speaks_spark: bool) -> (Layers, BTreeMap<String, Property>, Vec<String>) {
-    let mut sorted = Layers::default();
-    let (mut travelling, mut ignored) = (BTreeMap::new(), Vec::new());
+/// What says what is submitted, by layer, and what goes along. All of Spark's settings do: a session reads some, and
+/// the script may ask for any.
+fn sorted(layers: &[Vec<Property>]) -> (Layers, BTreeMap<String, Property>) {
+    let (mut sorted, mut travelling) = (Layers::default(), BTreeMap::new());
     // The weakest first: what comes later replaces it.
     for layer in layers.iter().rev() {
         let mut deciding = BTreeMap::new();
         for property in layer {
             let key = property.key.as_str();
-            // Both dialects have the same tables.
-            let is_understood =
-                speaks_spark || key == "spark.sql.warehouse.dir" || key.starts_with("spark.sql.catalog.");
             match settings::find(key).map(|setting| setting.about()) {
                 Some(about) if about.reader == Reader::Submission => {
                     deciding.insert(about.name, property.clone());
@@ -150,10 +157,10 @@ fn sorted(layers: &[Vec<Property>], speaks_spark: bool) -> (Layers, BTreeMap<Str
                 _ if settings::daemon(key).is_some() => {}
                 _ if let Some(ours) = settings::from_spark(key) => {
                     // The script may ask for it by Spark's name.
-                    travelling.extend(speaks_spark.then(|| (key.to_owned(), property.clone())));
+                    travelling.insert(key.to_owned(), property.clone());
                     travelling.insert(ours.clone(), Property { key: ours, ..property.clone() });
                 }
-                _ if is_understood && crate::pyspark::our_name(key).is_some() => {
+                _ if crate::pyspark::our_name(key).is_some() => {
                     if crate::hadoop::is_for_hdfs(crate::hadoop::bare_name(key)) {
                         travelling.insert(key.to_owned(), property.clone());
                     }
@@ -162,7 +169,6 @@ fn sorted(layers: &[Vec<Property>], speaks_spark: bool) -> (Layers, BTreeMap<Str
                             .insert(key.clone(), Property { key, value, origin: property.origin.clone() });
                     }
                 }
-                _ if key.starts_with("spark.") && !is_understood => ignored.push(key.to_owned()),
                 _ => {
                     if let Some(overruled) = store_sources::overruled_by(key) {
                         travelling.remove(&overruled);
@@ -182,7 +188,7 @@ fn sorted(layers: &[Vec<Property>], speaks_spark: bool) -> (Layers, BTreeMap<Str
             origin: "a catalog's settings".to_owned(),
         });
     }
-    (sorted, travelling, ignored)
+    (sorted, travelling)
 }
 
 /// Settings that say what is submitted, the strongest layer first, by their own names.

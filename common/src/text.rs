@@ -1,4 +1,4 @@
-//! Decodes the texts that users hand in: scripts, properties files and queue files. Windows tools add a byte-order mark, or write UTF-16.
+//! Decodes the texts that users hand in: scripts, properties files and queue files.
 
 /// Bytes that are no text in the encoding that their beginning names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -17,39 +17,20 @@ impl From<NotText> for std::io::Error {
 
 pub const BYTE_ORDER_MARK: char = '\u{feff}';
 
-/// UTF-8 or UTF-16, without the byte-order mark. UTF-16 needs none if it begins with ASCII.
+/// UTF-8, or what a byte-order mark says.
 pub fn decode(bytes: Vec<u8>) -> Result<String, NotText> {
-    let mut text = match bytes[..] {
-        // UTF-32, which must not be taken for UTF-16.
-        [0xff, 0xfe, 0, 0, ..] => return Err(NotText { line: 1, encoding: "UTF-8 or UTF-16" }),
-        [0xff, 0xfe, ..] | [1..0x80, 0, 1..0x80, 0, ..] => utf16(&bytes, u16::from_le_bytes)?,
-        [0xfe, 0xff, ..] | [0, 1..0x80, 0, 1..0x80, ..] => utf16(&bytes, u16::from_be_bytes)?,
-        _ => String::from_utf8(bytes).map_err(|error| NotText {
-            line: line_after(&error.as_bytes()[..error.utf8_error().valid_up_to()]),
-            encoding: "UTF-8",
-        })?,
-    };
-    text.drain(..text.len() - text.trim_start_matches(BYTE_ORDER_MARK).len());
-    Ok(text)
+    let (text, encoding, is_damaged) = encoding_rs::UTF_8.decode(&bytes);
+
+    // UTF-16 without a mark is valid UTF-8, with a NUL beside each letter.
+    match text.find(|c| c == '\0' || is_damaged && c == char::REPLACEMENT_CHARACTER) {
+        Some(at) => Err(NotText { line: text[..at].split('\n').count(), encoding: encoding.name() }),
+        None => Ok(text.into_owned()),
+    }
 }
 
 /// [`decode`] for what `std::fs::read` has returned.
 pub fn decode_read(read: std::io::Result<Vec<u8>>) -> std::io::Result<String> {
     Ok(decode(read?)?)
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, NotText> {
-    let (units, rest) = bytes.as_chunks();
-    let invalid = |before: &str| NotText { line: line_after(before.as_bytes()), encoding: "UTF-16" };
-    let mut text = String::with_capacity(units.len());
-    for decoded in char::decode_utf16(units.iter().copied().map(unit)) {
-        text.push(decoded.map_err(|_| invalid(&text))?);
-    }
-    if rest.is_empty() { Ok(text) } else { Err(invalid(&text)) }
-}
-
-fn line_after(before: &[u8]) -> usize {
-    before.split(|byte| *byte == b'\n').count()
 }
 
 #[cfg(test)]
@@ -64,22 +45,22 @@ mod tests {
 
     #[test]
     fn every_encoding_gives_the_same_text() {
-        for mark in ["", "\u{feff}", "\u{feff}\u{feff}"] {
-            let text = format!("{mark}{TEXT}");
-            for bytes in [encoded(&text, u16::to_le_bytes), encoded(&text, u16::to_be_bytes), text.into()] {
-                assert_eq!(decode(bytes).unwrap(), TEXT);
-            }
+        let marked = format!("{BYTE_ORDER_MARK}{TEXT}");
+        let [little, big] = [u16::to_le_bytes, u16::to_be_bytes].map(|bytes| encoded(&marked, bytes));
+        for bytes in [little, big, marked.into(), TEXT.into()] {
+            assert_eq!(decode(bytes).unwrap(), TEXT);
         }
     }
 
     #[test]
     fn what_is_no_text_is_refused_with_its_line() {
-        let whole = encoded(TEXT, u16::to_le_bytes);
+        let whole = encoded(&format!("{BYTE_ORDER_MARK}{TEXT}"), u16::to_le_bytes);
         for (bytes, line, encoding) in [
             (b"a\nGr\xf6\xdfe".to_vec(), 2, "UTF-8"),
-            ([&whole[..], &[0x00, 0xd8, b'a', 0]].concat(), 3, "UTF-16"),
-            ([&whole[..], b"a"].concat(), 3, "UTF-16"),
-            (vec![0xff, 0xfe, 0, 0, b'a', 0, 0, 0], 1, "UTF-8 or UTF-16"),
+            (encoded(TEXT, u16::to_le_bytes), 1, "UTF-8"),
+            ([&whole[..], &[0x00, 0xd8, b'a', 0]].concat(), 3, "UTF-16LE"),
+            ([&whole[..], b"a"].concat(), 3, "UTF-16LE"),
+            (vec![0xff, 0xfe, 0, 0, b'a', 0, 0, 0], 1, "UTF-16LE"),
         ] {
             assert_eq!(decode(bytes), Err(NotText { line, encoding }));
         }

@@ -51,14 +51,18 @@ pub fn plural(number: u64, singular: &str) -> String {
     format!("{} {singular}{s}", count(number))
 }
 
+/// The moment so many milliseconds after 1970 began, or the last one that has a date.
+pub fn utc(ms: u64) -> chrono::DateTime<chrono::Utc> {
+    let moment = i64::try_from(ms).ok().and_then(chrono::DateTime::from_timestamp_millis);
+    moment.unwrap_or(chrono::DateTime::<chrono::Utc>::MAX_UTC)
+}
+
 /// `2026-11-21`
 pub fn utc_day(ms: u64) -> String {
-    let (year, month, day) = crate::utc_date(ms);
-    format!("{year:04}-{month:02}-{day:02}")
+    utc(ms).format("%Y-%m-%d").to_string()
 }
 
 /// `2026-11-21 07:45:00 UTC`
 pub fn utc_time(ms: u64) -> String {
-    let seconds = ms / 1000 % 86_400;
-    format!("{} {:02}:{:02}:{:02} UTC", utc_day(ms), seconds / 3600, seconds / 60 % 60, seconds % 60)
+    utc(ms).format("%Y-%m-%d %H:%M:%S UTC").to_string()
 }

@@ -3,7 +3,7 @@
 use firesteel_common::settings::{self, ALL, Property, Reader, check, find};
 use firesteel_common::submission::{InvalidSubmission, Submission};
 use firesteel_common::{AXES, ApplicationKind, DeployMode, ExecutorCount, Program, Resources};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 fn said(properties: &[(&str, &str)]) -> Vec<Property> {
     properties.iter().map(|(key, value)| Property::of(key, value)).collect()
@@ -86,10 +86,9 @@ fn the_strongest_layer_that_says_something_counts() {
     let resolved = submitted(ApplicationKind::Sql, layers).resolve().unwrap();
     assert_eq!(resolved.spec.executor, Resources::new(3, 2048));
     assert_eq!(
-        resolved.spec.conf,
-        BTreeMap::from([("firesteel.speculation".to_owned(), "false".to_owned())])
+        Vec::from_iter(resolved.spec.conf.iter().map(|(key, value)| format!("{key}={value}"))),
+        ["firesteel.speculation=false", "firesteel.sql.dialect=spark", "spark.sql.shuffle.partitions=7"]
     );
-    assert_eq!(resolved.ignored, ["spark.sql.shuffle.partitions"]);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! An application whose queries are plans, not SQL: two sessions share its executors, each with its own tables, settings and rules.
+//! An application whose queries are plans, not SQL: two sessions share its executors, each with its own views, settings and rules.
 //!
 //! ```console
 //! $ cargo build --release --workspace --examples
@@ -11,7 +11,7 @@ use arrow::array::RecordBatch;
 use datafusion::common::config::ConfigOptions;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::functions_aggregate::expr_fn::count;
-use datafusion::logical_expr::{LogicalPlan, col, lit};
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, col, lit};
 use datafusion::optimizer::AnalyzerRule;
 use firesteel_engine::client::{Application, ClientError, Session};
 use futures::TryStreamExt;
@@ -35,7 +35,7 @@ async fn run() -> Result<(), ClientError> {
     let first = Application::inherited()?.session(None).await?;
     let second = first.new_session(&settings("staged"))?;
     let first = first.new_session(&settings("pipelined"))?;
-    // The same name, and another table for each.
+    // The same name, and another view for each.
     let (four, two) = ("(VALUES (1), (2), (3), (4), (1))", "(VALUES (1), (2), (1))");
     let (one, other) = tokio::join!(show("pipelined", &first, four), show("staged", &second, two));
     println!("{}\n{}", one?, other?);
@@ -46,14 +46,13 @@ fn settings(mode: &str) -> BTreeMap<String, String> {
     BTreeMap::from([("firesteel.execution.mode".to_owned(), mode.to_owned())])
 }
 
-/// Counts the rows of each number in the session's table `numbers`.
+/// Counts the rows of each number in the session's view `numbers`.
 async fn show(mode: &str, session: &Session, rows: &str) -> Result<String, ClientError> {
     let seen = Arc::new(Seen::default());
-    session.sql(&format!("CREATE VIEW numbers AS SELECT * FROM {rows} v(n)")).await?;
+    session.sql(&format!("CREATE TEMPORARY VIEW numbers AS SELECT * FROM {rows} v(n)")).await?;
     session.context().add_analyzer_rule(Arc::clone(&seen) as _);
-    let numbers = session.context().table("numbers").await?;
-    let counted = numbers.aggregate(vec![col("n")], vec![count(lit(1)).alias("times")])?;
-    let plan = counted.into_unoptimized_plan();
+    let numbers = LogicalPlanBuilder::from(session.plan("SELECT n FROM numbers").await?);
+    let plan = numbers.aggregate([col("n")], [count(lit(1)).alias("times")])?.build()?;
 
     let explained = session.explain(&plan).await?.physical;
     if !explained.starts_with(&format!("mode: {mode}")) {

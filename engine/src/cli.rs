@@ -1,16 +1,13 @@
 //! The command line: what `firesteel-engine` was started as, and the runtime that it runs on.
 
+use crate::driver::launch;
 use crate::freed::FreedMemory;
-use crate::registry::registry;
 use crate::settings::Settings;
-use crate::{
-    driver, executor, kerberos, launch, local, local_executor, sample_data, spark, store, store_files,
-};
+use crate::{driver, executor, kerberos, sample_data, spark, store, store_files};
 use clap::{Parser, Subcommand};
 use firesteel_common::settings::SHADOW_EXECUTORS;
 use firesteel_common::{DriverLaunch, ExecutorLaunch, OutputFormat};
 use firesteel_shadow::Shadow;
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -164,13 +161,7 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
             log_to_stderr(&format!("warn,{}=info", driver::progress::LOG));
             firesteel_os::die_with_parent()?;
             let run = driver::run(&launch, |launch, script, attached| {
-                match spark::sql::is_spark(&launch.conf, &script) {
-                    true => Box::pin(spark::sql::run(launch, script, attached)),
-                    false => Box::pin(async move {
-                        local_executor::start(&launch.application(), &attached)?;
-                        driver::run_sql(launch, script, attached, registry(&launch.conf)).await
-                    }),
-                }
+                Box::pin(spark::sql::run(launch, script, attached))
             });
             Ok(until_the_end(run)?.exit_code())
         }
@@ -202,31 +193,14 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
             Ok(0)
         }
         Command::Local { script, cores, output, conf, timings } => {
-            let conf: BTreeMap<_, _> = conf.into_iter().collect();
-            let (settings, registry) = (Settings::parse(&conf)?, registry(&conf));
             let cores = match cores {
                 Some(cores) => cores.max(1),
                 None => std::thread::available_parallelism()?.get(),
             };
             let text = firesteel_common::text::decode_read(std::fs::read(&script))
                 .map_err(|error| format!("cannot read {}: {error}", script.display()))?;
-            if spark::sql::is_spark(&conf, &text) {
-                if timings {
-                    return Err("--timings needs the default dialect".into());
-                }
-                runtime(cores)?.block_on(spark::one_process::run(&script, &text, conf, cores, output))?;
-                return Ok(0);
-            }
-            let run = local::LocalRun {
-                script,
-                text,
-                settings,
-                cores,
-                output,
-                scratch: std::env::temp_dir(),
-                registry,
-            };
-            let durations = runtime(cores)?.block_on(local::run(run))?;
+            let run = spark::one_process::run(&script, &text, conf.into_iter().collect(), cores, output);
+            let durations = runtime(cores)?.block_on(run)?;
             if timings {
                 let millis: Vec<f64> = durations.iter().map(|d| d.as_secs_f64() * 1e3).collect();
                 eprintln!("{}", serde_json::to_string(&millis)?);

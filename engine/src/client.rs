@@ -6,7 +6,7 @@
 //!
 //! let application = Application::inherited()?;
 //! let session = application.session(Some(4)).await?;
-//! session.sql("CREATE EXTERNAL TABLE orders STORED AS PARQUET LOCATION '/data/orders/'").await?;
+//! session.sql("CREATE TEMPORARY VIEW orders USING parquet OPTIONS (path '/data/orders')").await?;
 //! for batch in session.sql("SELECT status, count(*) FROM orders GROUP BY status").await?.batches {
 //!     println!("{batch:?}");
 //! }
@@ -16,14 +16,13 @@
 //!
 //! The program's exit code is the application's result, so there is nothing to report at the end.
 //!
-//! Statements may run at once, as with `futures::join!`: all of them have to be polled, for one that takes no rows holds up the others.
-//! Of those that run in stages `firesteel.scheduler.mode` says whose tasks come first.
+//! Statements may run at once, as with `futures::join!`. Of those that run in stages `firesteel.scheduler.mode` says whose tasks come first.
 
-pub use firesteel_session::client::{ClientError, QueryRows, Rows, Session};
+pub use crate::spark::program::{Rows, Session};
+pub use firesteel_driver::QueryRows;
+pub use firesteel_driver::error::ClientError;
 
-use crate::driver::Attached;
-use crate::launch;
-use crate::registry::registry;
+use crate::driver::{Attached, launch};
 use firesteel_common::{ApplicationId, PROGRAM_ENVIRONMENT, ProgramLaunch};
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -102,6 +101,6 @@ impl Application {
         if target == 0 {
             return Err(ClientError::NoExecutors);
         }
-        Session::on_executors(&self.launch, &attached, registry(&self.launch.conf))
+        Session::begin(self.launch, attached)
     }
 }

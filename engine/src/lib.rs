@@ -1,7 +1,6 @@
 //! The engine's program, which puts its parts together; and [`client`], by which programs that are applications of their own run SQL on
 //! executors.
 
-mod catalog;
 pub mod cli;
 pub mod client;
 pub mod freed;
@@ -14,8 +13,8 @@ pub mod spark;
 mod store_files;
 mod test_format;
 
+pub use firesteel_driver as driver;
 pub use firesteel_runtime::{
-    cached, codec, executor, files, filters, memory, network, notices, panics, repeatable, serde, settings,
-    shuffle, store, tables, tasks, test_functions, thread_cache, trailers, transport, version,
+    cached, codec, executor, filters, memory, network, notices, panics, repeatable, serde, session, settings,
+    shuffle, store, tasks, test_functions, thread_cache, trailers, transport, version,
 };
-pub use firesteel_session::{driver, error, launch, local, output, session, sql};

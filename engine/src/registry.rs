@@ -1,7 +1,6 @@
 //! The one place that names every table format, connector, codec and function library. Drivers, executors, programs and the single
 //! process all build their sessions from it. [`crate::rules`] has the rules of planning.
 
-use crate::spark;
 use datafusion::catalog::TableProvider;
 use datafusion::execution::SessionStateBuilder;
 use datafusion_distributed::DistributedExt;
@@ -10,12 +9,8 @@ use firesteel_jdbc::JdbcFormat;
 use firesteel_operators::{OperatorCodec, PrunableColumns, PrunableFiles};
 use firesteel_parquet::ParquetCodec;
 use firesteel_runtime::codec::PlanCodec;
-use firesteel_runtime::tables::table::FileTable;
-use firesteel_runtime::tables::write::FileType;
-use firesteel_runtime::{session, tables, test_functions};
+use firesteel_runtime::{session, test_functions};
 use firesteel_sources::Registry;
-use firesteel_sources::columnar::ArrowFiles;
-use firesteel_sources::table::FormatTable;
 use firesteel_spark_connectors as connectors;
 use firesteel_spark_files::scan::FilesTable;
 use firesteel_spark_files::{FILES_CODEC, FileFormat};
@@ -27,7 +22,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What the statements of Spark's dialect do with each format.
+/// What statements do with each format.
 pub const CONNECTORS: Connectors = Connectors {
     named: &[
         &connectors::DeltaConnector,
@@ -47,20 +42,18 @@ pub const CONNECTORS: Connectors = Connectors {
 
 /// For an application with these settings.
 pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {
-    let mut registry = Registry::new(spark::settings_for_formats(conf));
+    let mut registry = Registry::default();
     FileFormat::all().for_each(|format| registry.add_format(format));
-    FileType::ALL.into_iter().for_each(|format| registry.add_format(format));
     firesteel_spark_lakes::FORMATS
         .into_iter()
         .for_each(|format| registry.add_format(lake::RegisteredFormat(format)));
-    registry.add_format(JdbcFormat::new(functions::spark_type, firesteel_runtime::notices::say));
+    registry.add_format(JdbcFormat);
     registry.add_format(firesteel_kafka::KafkaFormat);
     firesteel_sources::vended::set_vendor(connectors::renew_keys);
 
     registry.add_codec(PlanCodec);
     registry.add_codec(OperatorCodec);
     registry.add_codec(ParquetCodec);
-    registry.add_codec(ArrowFiles);
     registry.add_codec(FILES_CODEC);
     registry.add_codec(PythonCodec);
     registry.add_codec(firesteel_spark_streaming::StateCodec);
@@ -68,11 +61,9 @@ pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {
     registry.add_codec(firesteel_spark_lakes::hudi::LOG_CODEC);
     registry.add_functions(session::with_extensions);
     registry.add_task_functions(spark_functions);
-    registry.add_planning(tables::factory::register);
     registry.add_planning(spark_task_counts);
     registry.add_planning(with_prunable_columns);
     registry.add_planning(with_origins);
-    registry.add_planning(crate::catalog::install);
     registry.set_rules(crate::rules::with_rules);
     if TEST_FUNCTIONS.read(conf) == Ok(true) {
         registry.add_functions(test_functions::with_all);
@@ -120,11 +111,5 @@ fn with_origins(mut builder: SessionStateBuilder) -> SessionStateBuilder {
 }
 
 fn prunable_by(table: &dyn TableProvider, column: &str) -> Option<PrunableFiles> {
-    let table = table as &dyn Any;
-    if let Some(files) = table.downcast_ref::<FilesTable>() {
-        return files.prunable_by(column);
-    }
-    let is_partition = table.downcast_ref::<FileTable>().is_some_and(|table| table.is_partitioned_by(column))
-        || table.downcast_ref::<FormatTable>().is_some_and(|table| table.is_partitioned_by(column));
-    is_partition.then_some(PrunableFiles::Unlisted)
+    (table as &dyn Any).downcast_ref::<FilesTable>()?.prunable_by(column)
 }

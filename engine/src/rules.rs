@@ -18,7 +18,7 @@ use firesteel_runtime::plans::rules::{
     same_names, set_operations, shadows, simplifier, subqueries, top_groups, unsure, wide, withheld,
 };
 use firesteel_runtime::plans::{limits, nested_keys, optimized, partitions};
-use firesteel_runtime::{files, serde, tables};
+use firesteel_runtime::serde;
 use firesteel_sources::PlanTarget;
 use std::sync::Arc;
 
@@ -68,7 +68,6 @@ pub fn analyzer_rules(target: PlanTarget) -> Vec<Arc<dyn AnalyzerRule + Send + S
         rules.push(Arc::new(serde::FilterOfWindows));
     }
     rules.push(Arc::new(LazyConditionals));
-    rules.push(Arc::new(tables::copy::CopyAsInsert));
     rules
 }
 
@@ -150,7 +149,6 @@ pub fn physical_rules(target: PlanTarget) -> Vec<PhysicalRule> {
     // Exchanges and sorts rest on what these leave.
     let mut rules: Vec<PhysicalRule> = vec![
         Arc::new(firesteel_parquet::AdoptLibraryScans),
-        Arc::new(files::limited::WholeBelowLimits),
         Arc::new(lambda_variables::RenumberLambdaVariables),
         Arc::new(OutputRequirements::new_add_mode()),
         Arc::new(aggregates::TotalsFromStatistics),

@@ -3,7 +3,7 @@
 //! Tasks write Arrow files into `data/`, under new names. A commit creates `log/<number>` if absent, which names the files that it adds.
 //! It waits while the table has a file `hold`, and reports the phase and the fraction that this holds as a JSON pair.
 //!
-//! The [`TableFormat`] reads and writes in both dialects. The [`Connector`] at the end adds Spark's statements.
+//! The [`TableFormat`] reads and writes. The [`Connector`] at the end adds the other statements.
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
@@ -16,7 +16,7 @@ use datafusion::common::{not_impl_err, project_schema};
 use datafusion::datasource::listing::ListingTableUrl;
 use datafusion::error::Result;
 use datafusion::execution::runtime_env::RuntimeEnv;
-use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::execution::{SendableRecordBatchStream, SessionState, TaskContext};
 use datafusion::logical_expr::{Expr, TableType};
 use datafusion::logical_expr::{LogicalPlanBuilder, lit};
 use datafusion::physical_plan::ExecutionPlan;
@@ -27,7 +27,7 @@ use firesteel_sources::scan::{Split, SplitReader, SplitScanExec};
 use firesteel_sources::write::{
     Attempt, CommitMessage, CommitProtocol, Committer, DataWriter, WritePlan, WriteRun,
 };
-use firesteel_sources::{Context, LoadedTable, SaveMode, SourceError, TableFormat, TableSpec};
+use firesteel_sources::{LoadedTable, SaveMode, SourceError, TableFormat, TableSpec};
 use firesteel_spark_connectors::FileConnector;
 use firesteel_spark_connectors::row_level::{self, FileStats, RowLevelWrite, Target, TargetFiles, trees};
 use firesteel_spark_files::{FILE_NUMBER, Scan};
@@ -59,10 +59,10 @@ impl TableFormat for TestLog {
         NAME
     }
 
-    async fn read(&self, table: &TableSpec, cx: &Context<'_>) -> Result<LoadedTable> {
+    async fn read(&self, table: &TableSpec, state: &SessionState) -> Result<LoadedTable> {
         let location = Location::of(table)?;
         let (mut schema, mut splits) = (table.schema.clone(), Vec::new());
-        for commit in location.commits(cx.state.runtime_env()).await? {
+        for commit in location.commits(state.runtime_env()).await? {
             if commit.replaces {
                 splits.clear();
             }
@@ -77,9 +77,14 @@ impl TableFormat for TestLog {
         })
     }
 
-    async fn write(&self, table: &TableSpec, mode: &SaveMode, cx: &Context<'_>) -> Result<Option<WritePlan>> {
+    async fn write(
+        &self,
+        table: &TableSpec,
+        mode: &SaveMode,
+        state: &SessionState,
+    ) -> Result<Option<WritePlan>> {
         let (location, mut schema) = (Location::of(table)?, Arc::clone(table.write_schema()?));
-        match (mode, location.commits(cx.state.runtime_env()).await?.last()) {
+        match (mode, location.commits(state.runtime_env()).await?.last()) {
             (SaveMode::Ignore, Some(_)) => return Ok(None),
             (SaveMode::ErrorIfExists, Some(_)) => {
                 return Err(SourceError::new("42K04", format!("{} exists", location.0)).into());

@@ -3,13 +3,8 @@
 use crate::v1::{JobProgress, Scanned, StageProgress, StageWork, StreamProgress, TaskProgress, TaskState};
 use firesteel_common::words::{bytes, rounded};
 
-/// Before so many tasks and so large a share of them have ended, a guess would be noise.
-const DONE_MIN: u64 = 5;
-const DONE_SHARE_MIN: f64 = 0.1;
-/// What counts as recent: the last tasks of a stage to have ended.
-const RECENT: usize = 50;
-/// A stage's own tasks say more than other stages' once there are so many.
-const OWN_MIN: usize = 3;
+/// A stream's pace is that of its last so many batches.
+const PACE_BATCHES: usize = 3;
 
 /// Milliseconds from now, from the likely least to the likely most.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -93,7 +88,7 @@ impl StreamProgress {
 
     /// The time until it has caught up, if its last batches have come closer.
     pub fn catch_up_ms(&self) -> Option<u64> {
-        let [first, .., last] = &self.recent[self.recent.len().saturating_sub(OWN_MIN)..] else {
+        let [first, .., last] = &self.recent[self.recent.len().saturating_sub(PACE_BATCHES)..] else {
             return None;
         };
         let gained = first.lag.checked_sub(last.lag).filter(|gained| *gained > 0 && last.lag > 0)?;
@@ -137,47 +132,12 @@ pub fn loss_text(loss: f64) -> String {
 }
 
 /// The time that a running job has left, or the phase of its commit; `None` while too little has been done to tell.
-pub fn eta(job: &JobProgress, now_ms: u64) -> Option<Eta> {
+pub fn eta(job: &JobProgress) -> Option<Eta> {
     if let Some(commit) = &job.commit {
         return (commit.left_ms > 0).then_some(Eta { least_ms: commit.left_ms, most_ms: commit.left_ms });
     }
-    match job.forecast {
-        Some(told) => (told.most_ms > 0).then_some(Eta { least_ms: told.least_ms, most_ms: told.most_ms }),
-        None => eta_by_tasks(job, now_ms),
-    }
-}
-
-/// Remaining tasks × what recent ones took ÷ running ones: drivers up to 0.1.0 tell no more, and that of staged queries alone.
-fn eta_by_tasks(job: &JobProgress, now_ms: u64) -> Option<Eta> {
-    let (done, total) = done(job);
-    let guessable = job.state() == TaskState::Running
-        && !job.mode.starts_with("pipelined")
-        && done >= DONE_MIN
-        && done as f64 >= total as f64 * DONE_SHARE_MIN;
-    if !guessable {
-        return None;
-    }
-    let all = recent(job.stages.iter());
-    let tasks = || job.stages.iter().flat_map(|stage| &stage.tasks);
-    let running = tasks().filter(|task| task.state() == TaskState::Running);
-    let slots = running.clone().count().max(1) as u64;
-    let (mut least, mut most) = (0u64, 0u64);
-    for stage in &job.stages {
-        let own = recent(std::iter::once(stage));
-        let times = if own.len() >= OWN_MIN { &own } else { &all };
-        let (Some(quick), Some(slow)) = (quantile(times, 0.25), quantile(times, 0.75)) else { continue };
-        let (ended, total) = stage_done(stage);
-        let mut left = total.saturating_sub(ended);
-        for task in stage.tasks.iter().filter(|task| task.state() == TaskState::Running) {
-            left = left.saturating_sub(1);
-            let spent = task_ms(task, now_ms).unwrap_or(0);
-            least = least.saturating_add(quick.saturating_sub(spent));
-            most = most.saturating_add(slow.saturating_sub(spent));
-        }
-        least = least.saturating_add(left.saturating_mul(quick));
-        most = most.saturating_add(left.saturating_mul(slow));
-    }
-    Some(Eta { least_ms: least / slots, most_ms: most.div_ceil(slots) })
+    let told = job.forecast.filter(|told| told.most_ms > 0)?;
+    Some(Eta { least_ms: told.least_ms, most_ms: told.most_ms })
 }
 
 /// The value below which a share of the values lies, by nearest rank. `sorted` is in ascending order.
@@ -192,42 +152,9 @@ pub fn task_ms(task: &TaskProgress, now_ms: u64) -> Option<u64> {
     (task.started_ms > 0).then(|| end.saturating_sub(task.started_ms))
 }
 
-/// What the last tasks of each stage to have succeeded took, in ascending order.
-fn recent<'a>(stages: impl Iterator<Item = &'a StageProgress>) -> Vec<u64> {
-    let mut times = Vec::new();
-    for stage in stages {
-        let mut ended: Vec<_> = stage
-            .tasks
-            .iter()
-            .filter(|task| task.state() == TaskState::Succeeded && task.started_ms > 0)
-            .collect();
-        ended.sort_unstable_by_key(|task| std::cmp::Reverse(task.ended_ms));
-        times.extend(ended.iter().take(RECENT).map(|task| task.ended_ms.saturating_sub(task.started_ms)));
-    }
-    times.sort_unstable();
-    times
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn task(state: TaskState, started_ms: u64, ended_ms: u64) -> TaskProgress {
-        TaskProgress { state: state.into(), started_ms, ended_ms, ..Default::default() }
-    }
-
-    fn job(done: usize, running: usize, pending: usize) -> JobProgress {
-        let mut tasks = vec![task(TaskState::Succeeded, 1000, 3000); done];
-        tasks.extend(vec![task(TaskState::Running, 10_000, 0); running]);
-        tasks.extend(vec![task(TaskState::Pending, 0, 0); pending]);
-        let stage = StageProgress { task_count: tasks.len() as u32, tasks, ..Default::default() };
-        JobProgress {
-            state: TaskState::Running.into(),
-            mode: "staged (auto)".into(),
-            stages: vec![stage],
-            ..Default::default()
-        }
-    }
 
     #[test]
     fn quantiles_are_by_nearest_rank() {
@@ -247,44 +174,5 @@ mod tests {
         assert_eq!(text(500, 2100), "up to 3 s left");
         assert_eq!(text(60_000, 61_000), "up to 61 s left");
         assert_eq!(text(12_400, 39_100), "12 s to 40 s left");
-    }
-
-    #[test]
-    fn remaining_tasks_times_their_time_over_those_that_run() {
-        // 4 just begun and 8 to come of 2 s each, 4 at a time: 6 s.
-        assert_eq!(eta(&job(8, 4, 8), 10_000), Some(Eta { least_ms: 6000, most_ms: 6000 }));
-        // What runs has run for 1 s.
-        assert_eq!(eta(&job(8, 4, 8), 11_000), Some(Eta { least_ms: 5000, most_ms: 5000 }));
-        assert_eq!(eta(&job(20, 0, 0), 0), Some(Eta { least_ms: 0, most_ms: 0 }));
-    }
-
-    #[test]
-    fn it_is_a_range_where_tasks_differ() {
-        let mut job = job(0, 1, 3);
-        let quick = std::iter::repeat_n(task(TaskState::Succeeded, 1000, 2000), 5);
-        let slow = std::iter::repeat_n(task(TaskState::Succeeded, 1000, 5000), 5);
-        job.stages[0].tasks.extend(quick.chain(slow));
-        job.stages[0].task_count += 10;
-        assert_eq!(eta(&job, 10_000), Some(Eta { least_ms: 4000, most_ms: 16_000 }));
-    }
-
-    #[test]
-    fn too_little_is_no_ground_for_a_guess() {
-        assert_eq!(eta(&job(4, 1, 1), 0), None, "fewer than five");
-        assert_eq!(eta(&job(9, 1, 90), 0), None, "less than a tenth");
-        assert!(eta(&job(10, 1, 89), 0).is_some());
-        let mut pipelined = job(10, 1, 1);
-        pipelined.mode = "pipelined (auto)".into();
-        assert_eq!(eta(&pipelined, 0), None);
-        let mut ended = job(10, 0, 0);
-        ended.state = TaskState::Succeeded.into();
-        assert_eq!(eta(&ended, 0), None);
-    }
-
-    #[test]
-    fn a_stage_that_has_not_begun_goes_by_the_others() {
-        let mut job = job(10, 0, 0);
-        job.stages.push(StageProgress { task_count: 3, ..Default::default() });
-        assert_eq!(eta(&job, 0), Some(Eta { least_ms: 6000, most_ms: 6000 }));
     }
 }

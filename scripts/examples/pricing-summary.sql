@@ -1,8 +1,8 @@
 -- Relative paths start from the directory in which submit is run.
-CREATE EXTERNAL TABLE lineitem STORED AS PARQUET LOCATION 'lineitem/';
-CREATE EXTERNAL TABLE orders   STORED AS PARQUET LOCATION 'orders/';
-CREATE EXTERNAL TABLE customer STORED AS PARQUET LOCATION 'customer/';
-CREATE EXTERNAL TABLE nation   STORED AS PARQUET LOCATION 'nation/';
+CREATE TEMPORARY VIEW lineitem AS FROM 'lineitem/';
+CREATE TEMPORARY VIEW orders   AS FROM 'orders/';
+CREATE TEMPORARY VIEW customer AS FROM 'customer/';
+CREATE TEMPORARY VIEW nation   AS FROM 'nation/';
 
 -- The pricing summary report: what was billed, shipped and returned up to 2 September 1998.
 SELECT

@@ -5,7 +5,7 @@ use crate::exit::Failure;
 use crate::file_uris::{on_worker, split_alias};
 use crate::pyspark;
 use crate::run::Use;
-use crate::spark_commands::SparkCommand;
+use crate::spark_commands::SCALA_SHELL;
 use firesteel_common::conf_lines::{self, ConfLines};
 use firesteel_common::notebook_export::{SkippedCell, skipped_cells};
 use firesteel_common::text::{self, NotText};
@@ -178,7 +178,7 @@ fn named_by(flags: &crate::cli::Submission) -> Result<Application, Failure> {
     if flags.python_shell {
         return python_shell(flags);
     }
-    if flags.spark_command == Some(SparkCommand::ScalaShell) {
+    if flags.scala_shell {
         return scala_shell(flags);
     }
     if let Some(module) = &flags.own_module {
@@ -188,7 +188,7 @@ fn named_by(flags: &crate::cli::Submission) -> Result<Application, Failure> {
         return Ok(application);
     }
     match flags.words.as_slice() {
-        [file] if flags.spark_command == Some(SparkCommand::Sql) => {
+        [file] if flags.defaults.is_hive_cli => {
             let (path, resource) = (PathBuf::from(file), file.to_string_lossy().into_owned());
             look(&path, &resource, "not a script")?;
             return Ok(Application { work: script(&path, &resource, &[], &flags.files)?, path, resource });
@@ -257,9 +257,9 @@ fn scala_shell(flags: &crate::cli::Submission) -> Result<Application, Failure> {
     let (files, shipped) = pyspark::shipped(flags)?;
     let main_class = Some(firesteel_common::real_spark::SHELL_CLASS.to_owned());
     let shell = firesteel_common::PySpark { is_interactive: true, main_class, ..shipped };
-    let program = described(Path::new(SparkCommand::SCALA_SHELL), &flags.words, &files, Some(shell))?;
+    let program = described(Path::new(SCALA_SHELL), &flags.words, &files, Some(shell))?;
     let work = Work::Program { program, files, not_here: None };
-    Ok(Application { path: PathBuf::new(), resource: SparkCommand::SCALA_SHELL.to_owned(), work })
+    Ok(Application { path: PathBuf::new(), resource: SCALA_SHELL.to_owned(), work })
 }
 
 fn own_module(
@@ -346,7 +346,7 @@ fn script(path: &Path, resource: &str, arguments: &[OsString], files: &[PathBuf]
     }
     if !files.is_empty() {
         return Err(Failure::usage(format!("--files is for programs, and {resource} is a SQL script"))
-            .hint("a script names its tables where they are: CREATE EXTERNAL TABLE … LOCATION"));
+            .hint("a script names its tables where they are: SELECT … FROM 'sales.csv'"));
     }
     read_script(File::open(path).map_err(|error| cannot_read(path, &error))?, resource)
 }
@@ -361,7 +361,7 @@ pub fn read_script(from: impl Read, resource: &str) -> Result<Work, Failure> {
             "{resource} is larger than {} MiB: not a script",
             MAX_SCRIPT_BYTES >> 20
         ))
-        .hint("data belongs into tables: CREATE EXTERNAL TABLE … LOCATION"));
+        .hint("data belongs in files of its own: SELECT … FROM 'sales.csv'"));
     }
     let text = text::decode(bytes).map_err(|NotText { line, encoding }| {
         Failure::usage(format!("{resource}:{line}: not {encoding} text")).hint("convert it: iconv -t UTF-8")

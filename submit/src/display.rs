@@ -1,6 +1,7 @@
 //! Text for people: times, counts, and what others wrote made safe for a terminal.
 
 pub use firesteel_common::words::{count, plural};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// Removes control characters (escape sequences among them) from text that came over the network, and folds it into
@@ -48,9 +49,12 @@ pub fn now_ms() -> u64 {
     now.as_millis().try_into().unwrap_or(u64::MAX)
 }
 
+/// Whether hints recommend `firesteel` in the place of `submit`.
+pub static HINTS_NAME_ONE_COMMAND: AtomicBool = AtomicBool::new(false);
+
 /// As [`lines`], for a text that recommends commands: under the name that the user has typed.
 pub fn hint(text: &str) -> String {
-    match std::env::args_os().next().is_some_and(|program| crate::one_command::is_called(&program)) {
+    match HINTS_NAME_ONE_COMMAND.load(Ordering::Relaxed) {
         true => lines(&crate::one_command::in_own_words(text)),
         false => lines(text),
     }

@@ -1,14 +1,14 @@
-//! `firesteel`: this program under the one name that a newcomer has to learn. It speaks Spark's SQL, finds the cluster that it has
+//! `firesteel`: this program under the one name that a newcomer has to learn. It finds the cluster that it has
 //! started, and runs in local mode without one. Pure: its command lines become `submit`'s.
 
 use crate::check::CheckFlags;
 use crate::cli::{self, Cli, Common, Submission};
 use crate::compare::{self, CompareFlags};
+use crate::invocation::Invocation;
 use clap::error::ErrorKind;
 use clap::{Args, CommandFactory, FromArgMatches, Parser};
 use firesteel_common::nearest;
 use std::ffi::{OsStr, OsString};
-use std::path::Path;
 
 pub const NAME: &str = "firesteel";
 
@@ -39,29 +39,15 @@ pub const FOR_A_CLUSTER: &str = "`firesteel start` starts one; --master or FIRES
 
 const OWN_COMMANDS: [&str; 7] = ["run", "sql", "shell", "check", "compare", "start", "stop"];
 
-#[derive(Debug)]
-pub enum Request {
-    Help,
-    /// One of the scripts that start and stop daemons, with its arguments.
-    Script(&'static str, Vec<OsString>),
-    Submit(Box<Cli>),
-    Check(CheckFlags),
-    Compare(Box<Cli>, Box<CompareFlags>),
-}
-
-pub fn is_called(program: &OsStr) -> bool {
-    Path::new(program).file_name().is_some_and(|name| name == NAME)
-}
-
 /// `arguments` begin with the program's name.
-pub fn parse(mut arguments: Vec<OsString>) -> Result<Request, clap::Error> {
+pub fn parse(mut arguments: Vec<OsString>) -> Result<Invocation, clap::Error> {
     let word = arguments.get(1).map_or("help".into(), |word| word.to_string_lossy().into_owned());
     let mut definition = definition(&word);
     match word.as_str() {
-        "help" | "-h" | "--help" => return Ok(Request::Help),
-        "start" => return Ok(Request::Script("start-all.sh", arguments.split_off(2))),
-        "stop" => return Ok(Request::Script("stop-all.sh", arguments.split_off(2))),
-        "check" => return CheckFlags::try_parse_from(&arguments[1..]).map(Request::Check),
+        "help" | "-h" | "--help" => return Ok(Invocation::Help),
+        "start" => return Ok(Invocation::Script("start-all.sh", arguments.split_off(2))),
+        "stop" => return Ok(Invocation::Script("stop-all.sh", arguments.split_off(2))),
+        "check" => return CheckFlags::try_parse_from(&arguments[1..]).map(Invocation::Check),
         "compare" => return parse_comparison(&arguments[1..]),
         "run" | "sql" | "shell" => drop(arguments.remove(1)),
         _ => {}
@@ -69,7 +55,6 @@ pub fn parse(mut arguments: Vec<OsString>) -> Result<Request, clap::Error> {
 
     let mut cli = cli::parse_with(definition.clone(), arguments)?;
     let submission = &mut cli.submission;
-    submission.is_one_command = true;
     let has_work = !submission.words.is_empty() || submission.execute.is_some();
     let mistake = match (word.as_str(), &cli.command) {
         ("run" | "sql" | "shell", Some(command)) => {
@@ -89,12 +74,12 @@ pub fn parse(mut arguments: Vec<OsString>) -> Result<Request, clap::Error> {
     };
     match mistake {
         Some(message) => Err(definition.error(ErrorKind::InvalidSubcommand, message)),
-        None => Ok(Request::Submit(Box::new(cli))),
+        None => Ok(Invocation::Submit(Box::new(cli))),
     }
 }
 
 /// `arguments` begin with the command's name.
-fn parse_comparison(arguments: &[OsString]) -> Result<Request, clap::Error> {
+fn parse_comparison(arguments: &[OsString]) -> Result<Invocation, clap::Error> {
     let of_submission = Submission::augment_args(clap::Command::new(NAME));
     let is_shared = |flag: &&clap::Arg| compare::SUBMISSION_FLAGS.contains(&flag.get_id().as_str());
     let shared =
@@ -121,8 +106,7 @@ fn parse_comparison(arguments: &[OsString]) -> Result<Request, clap::Error> {
     }
     let mut cli = cli::parse(line)?;
     cli.common = Common::from_arg_matches(&matches)?;
-    cli.submission.is_one_command = true;
-    Ok(Request::Compare(Box::new(cli), Box::new(CompareFlags::from_arg_matches(&matches)?)))
+    Ok(Invocation::Compare(Box::new(cli), Box::new(CompareFlags::from_arg_matches(&matches)?)))
 }
 
 /// `submit`'s, with the help that fits the command.
@@ -138,12 +122,10 @@ fn definition(command: &str) -> clap::Command {
         _ => return definition,
     };
 
-    let dialect = "The SQL that the script is written in: spark or firesteel [default: spark]";
     definition
         .about(about)
         .override_usage(format!("{NAME} {usage}"))
         .mut_subcommands(|command| command.hide(true))
-        .mut_arg("dialect", |flag| flag.help(dialect))
 }
 
 fn not_a_command(word: &str) -> String {
@@ -188,12 +170,12 @@ pub fn in_own_words(hint: &str) -> String {
 mod tests {
     use super::*;
 
-    fn parsed(line: &str) -> Result<Request, String> {
+    fn parsed(line: &str) -> Result<Invocation, String> {
         parse(line.split_whitespace().map(OsString::from).collect()).map_err(|error| error.to_string())
     }
 
     fn cli(line: &str) -> Cli {
-        let Ok(Request::Submit(cli)) = parsed(line) else { panic!("{line}") };
+        let Ok(Invocation::Submit(cli)) = parsed(line) else { panic!("{line}") };
         *cli
     }
 
@@ -205,15 +187,15 @@ mod tests {
         assert!(cli("firesteel shell").submission.python_shell);
         assert!(matches!(cli("firesteel --master m list").command, Some(cli::Command::List { .. })));
         assert!(
-            matches!(parsed("firesteel start -c 2"), Ok(Request::Script("start-all.sh", rest)) if rest == ["-c", "2"])
+            matches!(parsed("firesteel start -c 2"), Ok(Invocation::Script("start-all.sh", rest)) if rest == ["-c", "2"])
         );
-        assert!(matches!(parsed("firesteel"), Ok(Request::Help)));
+        assert!(matches!(parsed("firesteel"), Ok(Invocation::Help)));
     }
 
     #[test]
     fn a_comparison_takes_flags_of_a_submission_and_tables_named_like_commands() {
         let line = "firesteel compare usage list --key a,b -c x=1 -c y=2 --master m --num-executors 3";
-        let Ok(Request::Compare(cli, flags)) = parsed(line) else { panic!("{:?}", parsed(line)) };
+        let Ok(Invocation::Compare(cli, flags)) = parsed(line) else { panic!("{:?}", parsed(line)) };
 
         assert_eq!([flags.a, flags.b.unwrap(), flags.key.join("+")], ["usage", "list", "a+b"]);
         assert_eq!(cli.submission.conf, ["x=1", "y=2"]);

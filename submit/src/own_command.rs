@@ -62,7 +62,7 @@ pub fn run(
     submission.own_module = Some(module);
     submission.deploy_mode = Some(DeployModeArg::Client);
     // Exit code 1 tells of a finding, so no failure may have it.
-    crate::submit(common, submission, started).map_err(|failure| match failure.exit.code() {
+    crate::job::submit(common, submission, started).map_err(|failure| match failure.exit.code() {
         1 => Failure { exit: Exit::Usage, ..failure },
         _ => failure,
     })?;

@@ -112,7 +112,7 @@ impl Tracker {
             return None;
         }
         self.forecast_ms = at_ms;
-        Some(Line { text: running_job(name, job, at_ms).join(" · "), keep: false })
+        Some(Line { text: running_job(name, job).join(" · "), keep: false })
     }
 
     fn executors(&mut self, status: &ApplicationStatus, lines: &mut Vec<Line>) {
@@ -183,10 +183,9 @@ pub fn live(status: &ApplicationStatus, elapsed: Duration, width: usize) -> Stri
             parts.push(waiting(status));
         }
         ApplicationState::Running => {
-            let (jobs, at_ms) =
-                status.progress.as_ref().map_or((&[][..], 0), |progress| (&progress.jobs, progress.at_ms));
+            let jobs = status.progress.as_ref().map_or(&[][..], |progress| &progress.jobs);
             match jobs.iter().find(|job| job.ended_ms == 0 && job.state() == TaskState::Running) {
-                Some(job) => parts = running_job(statement_name(job, jobs), job, at_ms),
+                Some(job) => parts = running_job(statement_name(job, jobs), job),
                 None => parts.push("running".to_owned()),
             }
             let (ready, all) = executor_counts(status);
@@ -221,8 +220,8 @@ fn statement_name(job: &JobProgress, all: &[JobProgress]) -> String {
     format!("statement {}/{}", statement_number(job.id), statement_number(all.last().unwrap_or(job).id))
 }
 
-/// The most telling first: a narrow terminal loses the last. `at_ms`: when the driver said so, by its own clock.
-pub fn running_job(name: String, job: &JobProgress, at_ms: u64) -> Vec<String> {
+/// The most telling first: a narrow terminal loses the last.
+pub fn running_job(name: String, job: &JobProgress) -> Vec<String> {
     let mut parts = vec![name];
     match (&job.commit, job.forecast, done(job)) {
         (Some(commit), ..) => {
@@ -234,9 +233,7 @@ pub fn running_job(name: String, job: &JobProgress, at_ms: u64) -> Vec<String> {
         (None, None, (_, 0)) => {}
         (None, None, (done, total)) => parts.push(format!("tasks {done}/{total}")),
     }
-    parts.extend(
-        eta(job, at_ms).map(|eta| eta.text(|ms| duration(Duration::from_millis(ms)).replace(".0", ""))),
-    );
+    parts.extend(eta(job).map(|eta| eta.text(|ms| duration(Duration::from_millis(ms)).replace(".0", ""))));
     let mut scanned = job.scanned().texts().into_iter();
     parts.extend(scanned.next().into_iter().chain(job.rate()));
     parts.extend(

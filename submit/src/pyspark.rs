@@ -9,7 +9,7 @@ use std::collections::HashSet;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-/// Whether a `.py` file is one. In 0.1.0 an executable one was a program, and one that has nothing to do with Spark still is.
+/// Whether a `.py` file is one. An executable one that has nothing to do with Spark is a program.
 pub fn is_pyspark(text: &str, is_executable: bool, flags: &Submission) -> bool {
     !is_executable
         || ["import pyspark", "from pyspark"].iter().any(|words| text.contains(words))

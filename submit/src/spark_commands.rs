@@ -2,38 +2,15 @@
 
 use crate::exit::Failure;
 use firesteel_common::pyspark::{HIVE_VARIABLES, hive_setting};
-use std::ffi::{OsStr, OsString};
-use std::path::Path;
+use std::ffi::OsString;
 
 /// Spark's flags that take no value.
 const SWITCHES: [&str; 8] =
     ["-v", "--verbose", "-q", "--quiet", "-h", "--help", "--version", "--load-spark-defaults"];
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SparkCommand {
-    Submit,
-    Sql,
-    PySpark,
-    ScalaShell,
-}
-
-impl SparkCommand {
-    pub const NAMES: [&str; 3] = ["spark-submit", "spark-sql", "pyspark"];
-    /// It needs the user's own Spark, whose command of this name may stay.
-    pub const SCALA_SHELL: &str = "spark-shell";
-
-    /// By the name that the program was started under.
-    pub fn called(program: &OsStr) -> Option<Self> {
-        match Path::new(program).file_name()?.to_str()? {
-            // Airflow allows these three.
-            "spark-submit" | "spark2-submit" | "spark3-submit" => Some(Self::Submit),
-            "spark-sql" => Some(Self::Sql),
-            "pyspark" => Some(Self::PySpark),
-            Self::SCALA_SHELL => Some(Self::ScalaShell),
-            _ => None,
-        }
-    }
-}
+pub const NAMES: [&str; 3] = ["spark-submit", "spark-sql", "pyspark"];
+/// It needs the user's own Spark, whose command of this name may stay.
+pub const SCALA_SHELL: &str = "spark-shell";
 
 /// The arguments of `spark-shell` as those of `submit`. The files of `-i` and `-I` are for Scala's REPL.
 pub fn scala_shell_arguments(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
@@ -53,7 +30,7 @@ pub fn scala_shell_arguments(arguments: impl IntoIterator<Item = OsString>) -> V
 /// The arguments of `spark-sql`, without the program's name, as those of `submit`.
 pub fn sql_arguments(arguments: impl IntoIterator<Item = OsString>) -> Result<Vec<OsString>, Failure> {
     let (mut arguments, mut file) = (arguments.into_iter(), None);
-    let mut translated: Vec<OsString> = vec!["--dialect".into(), "spark".into()];
+    let mut translated: Vec<OsString> = Vec::new();
     while let Some(argument) = arguments.next() {
         let text = argument.to_string_lossy();
         let (flag, attached) = match text.split_once('=').filter(|_| text.starts_with("--")) {
@@ -98,7 +75,7 @@ mod tests {
 
     fn translated(line: &[&str]) -> Result<String, String> {
         let arguments = sql_arguments(line.iter().map(OsString::from)).map_err(|failure| failure.message)?;
-        Ok(arguments[2..].join(OsStr::new(" ")).to_string_lossy().into_owned())
+        Ok(arguments.join(std::ffi::OsStr::new(" ")).to_string_lossy().into_owned())
     }
 
     #[test]

@@ -74,7 +74,7 @@ def main() -> None:
         connection.execute(f"SET {name} = {value}")
     for table in Path(orders["data"]).glob("[!.]*"):
         connection.read_parquet(f"{table}/*.parquet").create_view(table.name)
-        # As CREATE EXTERNAL TABLE does, this reads every footer.
+        # This reads every footer before the first turn.
         connection.execute(f"SELECT count(*) FROM {table.name}").fetchall()
     if is_profiled:
         connection.execute("SET enable_profiling = 'no_output'")

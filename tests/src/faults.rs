@@ -5,7 +5,6 @@ use crate::hold;
 use crate::hosts::Hosts;
 use crate::procs::wait_for;
 use crate::status::{items, named_application};
-use crate::suite::IN_SPARKS_SQL;
 use firesteel_common::exclusion::ExclusionReason::{self, CutOff, FailsTasks, PortClosed, Slow, Stuck};
 use std::fmt;
 use std::path::Path;
@@ -254,7 +253,7 @@ impl Fault {
 fn first_choice(hosts: &Hosts) -> usize {
     const PROBE: &str = "probe.sql";
     let cluster = &hosts.cluster;
-    let script = cluster.script(PROBE, &format!("{IN_SPARKS_SQL}CACHE TABLE one AS SELECT * FROM range(1);"));
+    let script = cluster.script(PROBE, "CACHE TABLE one AS SELECT * FROM range(1);");
     let run = Started::of(cluster.submit(["--num-executors=1"]).arg(script)).finish();
     assert_eq!(run.code, 0, "{}", run.stderr);
 

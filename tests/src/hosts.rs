@@ -3,7 +3,7 @@
 use crate::cluster::{Cluster, Run, binary};
 use crate::netns::Lab;
 use crate::procs;
-use crate::suite::{IN_SPARKS_SQL, parquet_view};
+use crate::suite::parquet_view;
 use rustix::process::Signal;
 use std::cell::RefCell;
 use std::os::unix::fs::FileExt;
@@ -58,7 +58,7 @@ impl Hosts {
 
         let directory = self.cluster.dir().join("t");
         write_sparse_files(&small, &directory, files, file_bytes);
-        IN_SPARKS_SQL.to_owned() + &parquet_view("t", &directory)
+        parquet_view("t", &directory)
     }
 
     pub fn usage(&self) -> Usage {
@@ -270,14 +270,14 @@ pub fn run_locally(statement: &str) {
     assert_eq!(run.code, 0, "{}", run.stderr);
 }
 
-/// Writes the rows of a query in Spark's SQL into one file.
+/// Writes the rows of a query into one file.
 pub fn write_parquet(query: &str, file: &Path) {
     let parent = file.parent().expect("a directory");
     std::fs::create_dir_all(parent).expect("a directory");
     let directory = tempfile::tempdir_in(parent).expect("a temporary directory");
     let written = directory.path().join("rows");
     run_locally(&format!(
-        "{IN_SPARKS_SQL}INSERT OVERWRITE DIRECTORY '{}' USING parquet SELECT /*+ COALESCE(1) */ * FROM ({query})",
+        "INSERT OVERWRITE DIRECTORY '{}' USING parquet SELECT /*+ COALESCE(1) */ * FROM ({query})",
         written.display()
     ));
 

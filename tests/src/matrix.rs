@@ -50,11 +50,6 @@ impl Query {
         share.take(texts.map(|(number, text)| Self::new(suite, number, &text)))
     }
 
-    /// Spark quotes a name with backticks. A view lasts only as long as its script.
-    pub fn in_sparks_sql(&self) -> String {
-        self.sql.replace('"', "`").replace("create view", "create temporary view")
-    }
-
     fn new(suite: Suite, number: u32, text: &str) -> Self {
         let columns = column_count(suite, number);
         let text = suite::with_small_parameters(suite, number, text);
@@ -165,5 +160,5 @@ impl Matrix {
 }
 
 fn texts_of(queries: &[Query]) -> Vec<String> {
-    queries.iter().map(|query| query.in_sparks_sql()).collect()
+    queries.iter().map(|query| suite::in_sparks_sql(&query.sql)).collect()
 }

@@ -46,6 +46,15 @@ pub fn endless(cluster: &Cluster) -> PathBuf {
     cluster.script("endless.sql", &sql)
 }
 
+/// The start of a script with a view `ones`, whose 60,000 rows have `v = 1` and can be cut into many tasks.
+pub fn ones(cluster: &Cluster) -> String {
+    let file = cluster.script("ones.csv", &"1\n".repeat(60_000));
+    format!(
+        "{SPREAD_SMALL_TABLES}CREATE TEMPORARY VIEW ones (v BIGINT) USING csv OPTIONS (path '{}');\n",
+        file.display()
+    )
+}
+
 /// A query of one row over TPC-H's tables that joins, so that it has several stages. `condition` is on `a` or `b`.
 pub fn self_join(condition: &str) -> String {
     format!(
@@ -55,11 +64,24 @@ pub fn self_join(condition: &str) -> String {
     )
 }
 
-/// The first statement of a script in Spark's SQL.
-pub const IN_SPARKS_SQL: &str = "SET firesteel.sql.dialect = spark;\n";
-
 pub fn parquet_view(name: &str, path: &Path) -> String {
     format!("CREATE TEMPORARY VIEW {name} USING parquet OPTIONS (path '{}');\n", path.display())
+}
+
+/// Of files with a header. The columns have the types of their values.
+pub fn csv_view(name: &str, path: &Path) -> String {
+    format!(
+        "CREATE TEMPORARY VIEW {name} USING csv OPTIONS (path '{}', header true, inferSchema true);\n",
+        path.display()
+    )
+}
+
+/// Without it, tables as small as the tests' are read by one task.
+pub const SPREAD_SMALL_TABLES: &str = "SET spark.sql.files.openCostInBytes = 0;\n";
+
+/// Spark quotes a name with backticks, and keeps a view that is not temporary.
+pub fn in_sparks_sql(query: &str) -> String {
+    query.replace('"', "`").replace("create view", "create temporary view")
 }
 
 pub fn table_names(data: &Path) -> Vec<String> {
@@ -92,19 +114,10 @@ impl Suite {
         self.numbers().map(read).collect()
     }
 
-    /// `CREATE EXTERNAL TABLE` for every table under `data`, in the default dialect.
-    pub fn tables(self, data: &Path) -> String {
-        let table = |name: String| {
-            format!("CREATE EXTERNAL TABLE {name} STORED AS PARQUET LOCATION '{}/{name}/';\n", data.display())
-        };
-        table_names(data).into_iter().map(table).collect()
-    }
-
-    /// The start of a script in Spark's SQL, with a view for every table under `data`.
+    /// The start of a script, with a view for every table under `data`.
     pub fn views(self, data: &Path) -> String {
         let views = table_names(data).into_iter().map(|name| parquet_view(&name, &data.join(&name)));
-        // Otherwise tables as small as the tests' are read by one task.
-        format!("{IN_SPARKS_SQL}SET spark.sql.files.openCostInBytes = 0;\n{}", String::from_iter(views))
+        SPREAD_SMALL_TABLES.to_owned() + &String::from_iter(views)
     }
 
     /// Makes the data of a scale once per target directory and returns its place.

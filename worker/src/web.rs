@@ -12,14 +12,14 @@ use axum::extract::{Request, State};
 use axum::http::header::{self, HeaderValue};
 use axum::http::{StatusCode, Uri};
 use axum::middleware::{self, Next};
-use axum::response::{Html, IntoResponse, Response};
+use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use firesteel_common::{ExecutorState, MemorySize, ProcessId, Resources, WorkerId};
 use firesteel_security::Tokens;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use serde_json::json;
 use std::fmt::Write;
 use std::net::IpAddr;
@@ -138,11 +138,11 @@ fn is_own_host(header: &str, own: &str, names: &[String]) -> bool {
     }
 }
 
-async fn index(State(page): State<Arc<Page>>) -> Html<String> {
-    Html(render(&page).into_string())
+async fn index(State(page): State<Arc<Page>>) -> axum::response::Html<String> {
+    axum::response::Html(render(&page).into_string())
 }
 
-fn render(page: &Page) -> Markup {
+fn render(page: &Page) -> Html {
     let snapshot = page.node.snapshots().borrow().clone();
     let link = page.link.borrow().clone();
     let (used, usage) = (snapshot.used(), page.usage.sample());
@@ -211,7 +211,7 @@ fn render(page: &Page) -> Markup {
     }
 }
 
-fn table(caption: &str, processes: &[&Process], empty: &str) -> Markup {
+fn table(caption: &str, processes: &[&Process], empty: &str) -> Html {
     if processes.is_empty() {
         return html! { p.muted { (empty) } };
     }
@@ -240,7 +240,7 @@ fn table(caption: &str, processes: &[&Process], empty: &str) -> Markup {
 }
 
 /// What every launch achieves here, or it fails.
-fn sandbox(isolation: &Table) -> Markup {
+fn sandbox(isolation: &Table) -> Html {
     html! {
         h2 { "Sandbox: " (isolation.label()) }
         div.table tabindex="0" { table {
@@ -263,7 +263,7 @@ fn sandbox(isolation: &Table) -> Markup {
 }
 
 /// Nothing, as long as no application has any here.
-fn map_outputs(report: &Report, limits: Limits) -> Markup {
+fn map_outputs(report: &Report, limits: Limits) -> Html {
     if report.applications.is_empty() {
         return html! {};
     }

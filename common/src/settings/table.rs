@@ -7,13 +7,6 @@ use crate::placement::{is_selector, is_word};
 use crate::{AXES, DeployMode, MemorySize, REQUIRE_AXES};
 use std::time::Duration;
 
-/// The SQL of a script.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Dialect {
-    Firesteel,
-    Spark,
-}
-
 /// What runs a PySpark script or a jar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EngineKind {
@@ -132,8 +125,13 @@ table! {
             },
             Engine, "firesteel.shuffle.inlineSize", "32k",
             "map outputs up to this size travel in messages instead of files";
-        RESULT_BUFFER: MemorySize = MEMORY, Engine, "firesteel.result.bufferSize", "1g",
-            "result bytes held back so that a query can start again unseen; beyond 16 MiB on the driver's disk";
+        RESULT_BUFFER: usize = Type {
+                words: "a size like 512m, or 0",
+                example: "2g",
+                read: |text| if text == "0" { Some(0) } else { bytes(text) },
+            },
+            Engine, "firesteel.result.bufferSize", "1g",
+            "result bytes held back so that a query can start again unseen; beyond 16 MiB on the driver's disk. The shell holds back none";
         RESULT_MAX: Option<MemorySize> = Type {
                 words: "a size like 4g, or 0",
                 example: "4g",
@@ -228,17 +226,13 @@ table! {
             },
             Engine, "firesteel.cluster.warehouse", "the masters' --warehouse",
             "the warehouse with the cluster's tables and views; spark.sql.warehouse.dir overrides it";
-        DIALECT: Dialect = Type {
-                words: "firesteel or spark",
+        DIALECT: () = Type {
+                words: "spark",
                 example: "spark",
-                read: |text| match text.trim_matches('\'').to_ascii_lowercase().as_str() {
-                    "firesteel" => Some(Dialect::Firesteel),
-                    "spark" => Some(Dialect::Spark),
-                    _ => None,
-                },
+                read: |text| text.trim_matches('\'').eq_ignore_ascii_case(crate::dialect::SPARK).then_some(()),
             },
-            Engine, "firesteel.sql.dialect", "firesteel",
-            "the SQL that a script is written in; its first statement may SET it, too";
+            Engine, "firesteel.sql.dialect", "spark",
+            "the SQL of scripts, which is always Spark's. Each submission records it";
         ENGINE: EngineKind = Type {
                 words: "firesteel or spark",
                 example: "spark",

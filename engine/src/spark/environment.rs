@@ -1,7 +1,7 @@
 //! What a script's functions are to find in executors: its Python, its PySpark, and the files that it was given or has added.
 
 use super::jvm_runtime::JvmRuntime;
-use crate::client;
+use crate::driver::DriverSession;
 use firesteel_common::settings::{PYTHON, TIME_ZONE, WORKING_DIRECTORY};
 use firesteel_common::{ProgramLaunch, PythonLaunch};
 use firesteel_runtime::panics::lock;
@@ -67,7 +67,7 @@ impl Surroundings {
     /// Has `session` bring the files to executors.
     pub fn environment(
         &self,
-        session: &client::Session,
+        session: &DriverSession,
         artifacts: &[Artifact],
         language: Language,
     ) -> io::Result<Environment> {
@@ -125,7 +125,7 @@ impl Surroundings {
     /// For JDBC drivers. Returns each jar's parcel and its path. Of two jars with one name the first counts.
     pub fn bring_jars(
         &self,
-        session: &client::Session,
+        session: &DriverSession,
         artifacts: &[Artifact],
         named: &[PathBuf],
     ) -> io::Result<Vec<(String, PathBuf)>> {
@@ -153,7 +153,7 @@ impl Surroundings {
         Ok(jars)
     }
 
-    fn bring_jvm(&self, session: &client::Session, environment: &mut Environment) -> io::Result<()> {
+    fn bring_jvm(&self, session: &DriverSession, environment: &mut Environment) -> io::Result<()> {
         let client =
             self.client.as_ref().ok_or_else(|| io::Error::other("an SQL script has no JVM functions"))?;
         let runtime = JvmRuntime::of(client).map_err(io::Error::other)?;

@@ -4,10 +4,10 @@ use super::environment::Surroundings;
 use super::job_claims::JobClaims;
 use super::private_files;
 use super::store_settings::{StoreSettings, Submitted};
-use crate::client;
-use crate::driver::Attached;
+use crate::driver::cached_table::{CachedTable, OwnedTable};
+use crate::driver::error::ClientError;
+use crate::driver::{Attached, DriverSession};
 use crate::registry::registry;
-use crate::sql::cache::{CachedTable, OwnedTable};
 use datafusion::catalog::TableProvider;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SendableRecordBatchStream, SessionStateBuilder};
@@ -42,7 +42,7 @@ use tokio::sync::OnceCell;
 
 type Settings = BTreeMap<String, String>;
 
-const POOL_PROPERTY: &str = "spark.scheduler.pool";
+pub(super) const POOL_PROPERTY: &str = "spark.scheduler.pool";
 
 /// The executors of one application, for any number of clients' sessions.
 pub struct Executors {
@@ -50,7 +50,7 @@ pub struct Executors {
     attached: Attached,
     submitted: Arc<Submitted>,
     /// Begins with the first client's session, whose settings shape the application. With what the script had said by then.
-    first: OnceCell<(client::Session, Settings)>,
+    first: OnceCell<(DriverSession, Settings)>,
     surroundings: Arc<Surroundings>,
     python: Option<Arc<PythonLaunch>>,
 }
@@ -69,9 +69,9 @@ impl Executors {
         Self { surroundings, python: Some(Arc::new(launch)), ..self }
     }
 
-    /// `None` until a statement has needed the engine.
-    pub fn state(&self) -> Option<datafusion::execution::SessionState> {
-        Some(self.first.get()?.0.context().state())
+    /// For a program, which has asked for its executors itself.
+    pub fn begun_with(self, first: DriverSession) -> Self {
+        Self { first: OnceCell::from((first, Settings::new())), ..self }
     }
 
     /// Removes what cancelled writes have left.
@@ -81,7 +81,7 @@ impl Executors {
         }
     }
 
-    async fn begin(&self, said: &Settings) -> Result<client::Session> {
+    async fn begin(&self, said: &Settings) -> Result<DriverSession> {
         if firesteel_common::real_spark::is_chosen(said) {
             return Err(configuration("firesteel.engine=spark comes too late in a script; --conf sets it"));
         }
@@ -89,7 +89,7 @@ impl Executors {
             Some(_) => self.start_executor(said)?,
             None => self.configure(said).await?,
         };
-        client::Session::on_executors(&launch, &self.attached, registry(&launch.conf)).map_err(configuration)
+        DriverSession::on_executors(&launch, &self.attached, registry(&launch.conf)).map_err(configuration)
     }
 
     /// Of local mode. It starts this late so that it has the script's settings.
@@ -208,7 +208,7 @@ impl Engine for Executors {
 }
 
 /// People who come from `local[*]` expect `foreach(print)` to show something.
-async fn show_printed(session: &client::Session) {
+async fn show_printed(session: &DriverSession) {
     let text = session.printed().await;
     // A closed standard error is no reason for a query to fail.
     let _ = std::io::stderr().write_all(&text);
@@ -216,8 +216,8 @@ async fn show_printed(session: &client::Session) {
 
 #[derive(Clone)]
 struct OnExecutors {
-    spread: Arc<client::Session>,
-    in_order: Arc<client::Session>,
+    spread: Arc<DriverSession>,
+    in_order: Arc<DriverSession>,
     attached: Attached,
     /// The driver's own directory, which executors do not see.
     private: PathBuf,
@@ -256,12 +256,12 @@ impl OnExecutors {
         if let Looping::Listed(job) = *looping { Some(job) } else { None }
     }
 
-    fn plain_session(&self, query: &Query) -> &Arc<client::Session> {
+    fn plain_session(&self, query: &Query) -> &Arc<DriverSession> {
         if query.in_order { &self.in_order } else { &self.spread }
     }
 
     /// With the options of this operation.
-    fn session(&self, query: &Query) -> Result<Arc<client::Session>> {
+    fn session(&self, query: &Query) -> Result<Arc<DriverSession>> {
         let mut session = Arc::clone(self.plain_session(query));
         let options = self.options.iter().map(|(key, value)| (key.as_str(), value));
         for (key, value) in options.chain(self.pool.iter().map(|pool| (SCHEDULER_POOL, pool))) {
@@ -456,7 +456,7 @@ pub(super) fn plan_for_spark(config: &mut SessionConfig) {
     config.set_extension(Arc::new(SplitsHotKeys));
 }
 
-fn external(error: client::ClientError) -> DataFusionError {
+fn external(error: ClientError) -> DataFusionError {
     DataFusionError::External(Box::new(error))
 }
 

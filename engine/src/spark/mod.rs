@@ -10,6 +10,7 @@ mod job_claims;
 mod jvm_runtime;
 pub mod one_process;
 mod private_files;
+pub(crate) mod program;
 mod progress;
 pub mod python;
 pub mod real_spark;
@@ -73,8 +74,8 @@ fn with_python(launch: &ExecutorLaunch, printed: PathBuf, memory_bytes: u64) -> 
     (Arc::new(for_tasks), Shelf::new(scratch, pyspark.as_deref().map(environment::pyspark_parcel)))
 }
 
-/// With these, a session of the default dialect reads and writes Spark's formats as one of Spark's would.
-pub fn settings_for_formats(conf: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+/// The settings with which a session reads and writes Spark's formats.
+fn settings_for_formats(conf: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let mut settings = conf.clone();
     let of_databases = [WRITE_ID.about.name, WORKING_DIRECTORY.about.name];
     settings.retain(|key, _| {

@@ -1,8 +1,8 @@
-//! `firesteel-engine local`: a script in Spark's SQL on plain DataFusion, which is the reference for executors.
+//! `firesteel-engine local`: a script on plain DataFusion, which is the reference for executors.
 
 use super::executors::{cached, changed_options, is_of_engine, plan_for_spark};
-use crate::local::LocalSession;
-use crate::output::ResultWriter;
+use crate::driver::local::LocalSession;
+use crate::driver::output::ResultWriter;
 use crate::registry::{CONNECTORS, registry};
 use datafusion::common::not_impl_err;
 use datafusion::error::{DataFusionError, Result};
@@ -26,25 +26,33 @@ use std::error::Error;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 type Conf = BTreeMap<String, String>;
 
+/// Returns how long each statement took.
 pub async fn run(
     script: &Path,
     text: &str,
     mut conf: Conf,
     cores: usize,
     output: OutputFormat,
-) -> Result<(), Box<dyn Error>> {
+) -> Result<Vec<Duration>, Box<dyn Error>> {
     let name = script.display().to_string();
     let directory = std::env::current_dir()?.display().to_string();
     conf.entry(WORKING_DIRECTORY.about.name.to_owned()).or_insert(directory);
-    conf.extend(super::settings_for_formats(&conf));
 
-    let session = ScriptSession::new(Arc::new(OneProcess { cores }), conf, CONNECTORS);
+    let session = session(conf, cores);
     let writer = ResultWriter::new(io::BufWriter::new(io::stdout()), output);
-    let ran = super::sql::run_script(&session, text, writer).await.and_then(|()| session.check_committed());
+    let ran = super::sql::run_script(&session, text, writer).await;
+    let ran = ran.and_then(|durations| session.check_committed().map(|()| durations));
     Ok(ran.map_err(|fault| super::sql::error(&name, &fault))?)
+}
+
+/// A session whose statements run in this process, without an executor.
+pub fn session(mut conf: Conf, cores: usize) -> ScriptSession {
+    conf.extend(super::settings_for_formats(&conf));
+    ScriptSession::new(Arc::new(OneProcess { cores }), conf, CONNECTORS)
 }
 
 struct OneProcess {

@@ -1,24 +1,20 @@
-//! The driver of a script in Spark's SQL.
+//! The driver of an SQL script.
 
 use super::executors::Executors;
+use crate::driver::output::{OutputError, ResultWriter, Results};
 use crate::driver::{Attached, DriverError, console, interruption, shell};
-use crate::output::{OutputError, ResultWriter, Results};
 use crate::registry::CONNECTORS;
-use firesteel_common::settings::DIALECT;
-use firesteel_common::{DriverLaunch, ProgramLaunch, gives_access, names_a_secret, pyspark};
+use firesteel_common::settings::RESULT_BUFFER;
+use firesteel_common::shell::{Tables, typed_in_console};
+use firesteel_common::{DriverLaunch, ProgramLaunch, dialect, gives_access, names_a_secret};
 use firesteel_spark_session::{Batches, ScriptFault, ScriptSession};
 use firesteel_spark_tree::Condition;
-use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// What `spark-sql --database` sets.
 const DATABASE: &str = "spark.cli.database";
-
-pub fn is_spark(conf: &BTreeMap<String, String>, script: &str) -> bool {
-    DIALECT.read(conf) == Ok(firesteel_common::settings::Dialect::Spark)
-        || pyspark::names_spark_dialect(script)
-}
 
 /// A session without a client, and the executors that run its statements.
 pub fn open_session(application: ProgramLaunch, attached: Attached) -> (ScriptSession, Arc<Executors>) {
@@ -27,10 +23,16 @@ pub fn open_session(application: ProgramLaunch, attached: Attached) -> (ScriptSe
     (ScriptSession::new(Arc::clone(&executors) as _, settings, CONNECTORS), executors)
 }
 
-#[expect(clippy::result_large_err, reason = "it returns once in the life of a driver")]
 pub async fn run(launch: &DriverLaunch, script: String, attached: Attached) -> Result<(), DriverError> {
+    dialect::check_recorded(&launch.conf).map_err(|error| DriverError::Failed(error.to_string()))?;
+    let mut application = launch.application();
+    if launch.is_shell {
+        // Rows show as they come.
+        application.conf.entry(RESULT_BUFFER.about.name.to_owned()).or_insert_with(|| "0".to_owned());
+    }
+
     let interrupted = interruption(attached.view.clone());
-    let (session, executors) = open_session(launch.application(), attached.clone());
+    let (session, executors) = open_session(application, attached.clone());
     let running = async {
         let failed = |fault: Box<ScriptFault>| error(&launch.resource, &fault);
         if let Some(database) = launch.conf.get(DATABASE).filter(|_| launch.is_spark_sql) {
@@ -43,19 +45,21 @@ pub async fn run(launch: &DriverLaunch, script: String, attached: Attached) -> R
         if launch.is_shell {
             let run =
                 async |text: String, writer| print(launch, &session, &text, writer).await.map_err(failed);
-            return shell::serve(launch, &attached, run, async || Default::default()).await;
+            return shell::serve(launch, &attached, run, async || tables(&session).await).await;
         }
-        if let Some((typed, tables)) = console::split(&script) {
-            // The tables are the other dialect's, and stay for the user's next script in that.
-            console::begin(&attached.board, shown(typed), tables);
+        if let Some(typed) = typed_in_console(&script) {
+            console::begin(&attached.board, shown(typed));
             let ran = run_script(&session, typed, console::PlacedResults::new(attached.board.clone())).await;
             if let Err(fault) = &ran {
                 let (line, column) = position(typed, fault);
                 console::mark_error(&attached.board, line as u64, column as u64);
-            } else if let Some(state) = executors.state() {
-                console::tell_stored_tables(&attached.board, &state).await;
+            } else {
+                let tables = session.stored_tables().await.into_iter();
+                let tables =
+                    tables.map(|(name, columns)| (name, firesteel_spark_files::scan::arrow(&columns)));
+                console::tell_stored_tables(&attached.board, tables);
             }
-            return ran.and_then(|()| session.check_committed()).map_err(failed);
+            return ran.and_then(|_| session.check_committed()).map_err(failed);
         }
         let writer = ResultWriter::new(io::BufWriter::with_capacity(64 << 10, io::stdout()), launch.output);
         print(launch, &session, &script, writer)
@@ -71,6 +75,12 @@ pub async fn run(launch: &DriverLaunch, script: String, attached: Attached) -> R
     outcome
 }
 
+/// What the shell completes.
+async fn tables(session: &ScriptSession) -> Tables {
+    let all = session.stored_tables().await.into_iter().chain(session.temporary_views());
+    all.map(|(name, columns)| (name, columns.into_iter().map(|column| column.name).collect())).collect()
+}
+
 async fn print(
     launch: &DriverLaunch,
     session: &ScriptSession,
@@ -78,7 +88,7 @@ async fn print(
     writer: ResultWriter<impl Write + Send + 'static>,
 ) -> Result<(), Box<ScriptFault>> {
     if !launch.is_spark_sql {
-        return run_script(session, script, writer).await;
+        return run_script(session, script, writer).await.map(drop);
     }
     let mut out = writer.into_inner();
     let print = move |lines: &str| {
@@ -88,14 +98,16 @@ async fn print(
 }
 
 fn unwritten(error: OutputError) -> Condition {
-    Condition::new("CANNOT_WRITE_RESULT", "58030", error.to_string())
+    let message =
+        if error.is_closed() { "the reader of the result went away".to_owned() } else { error.to_string() };
+    Condition::new("CANNOT_WRITE_RESULT", "58030", message)
 }
 
 pub(super) async fn run_script(
     session: &ScriptSession,
     script: &str,
     mut writer: impl Results + 'static,
-) -> Result<(), Box<ScriptFault>> {
+) -> Result<Vec<Duration>, Box<ScriptFault>> {
     let show = move |schema, batches: Batches<'_>| {
         let mut result = writer.begin(schema).map_err(unwritten)?;
         for batch in batches {
@@ -109,13 +121,13 @@ pub(super) async fn run_script(
 pub(super) fn error(name: &str, fault: &ScriptFault) -> DriverError {
     let line = fault.line.map_or_else(String::new, |line| format!(":{line}"));
     let message = fault.condition.to_string();
-    DriverError::Dialect(format!("{name}{line}: {}", firesteel_common::redacted(message.trim_end())))
+    DriverError::Failed(format!("{name}{line}: {}", firesteel_common::redacted(message.trim_end())))
 }
 
 /// The script as others may read it: nothing of one that may hold a secret.
-fn shown(script: &str) -> String {
+fn shown(script: &str) -> &str {
     let mut words = script.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c));
-    if gives_access(script) || words.any(names_a_secret) { String::new() } else { script.to_owned() }
+    if gives_access(script) || words.any(names_a_secret) { "" } else { script }
 }
 
 /// The line and column of a fault in its script, from 1; 0 where it is not known.

@@ -1,10 +1,10 @@
 //! What streaming queries and samples tell the masters, and the driver of a sync.
 
 use crate::driver::DriverError;
+use crate::driver::progress::ProgressBoard;
 use firesteel_common::sync::{DriverTask, NOT_RETRYABLE, SourceDefinition};
 use firesteel_common::{DriverLaunch, redacted, with_hint};
 use firesteel_proto::v1;
-use firesteel_session::driver::progress::ProgressBoard;
 use firesteel_spark_session::errors::is_retryable;
 use firesteel_spark_session::{
     BatchStatus, PartitionLag, ScriptSession, StreamEvent, StreamHistory, StreamStatus,
@@ -12,7 +12,6 @@ use firesteel_spark_session::{
 use firesteel_spark_streaming::Streams;
 use firesteel_spark_sync::{self as sync, Sample, SampledField};
 
-#[expect(clippy::result_large_err, reason = "it returns once in the life of a driver")]
 pub async fn run(
     launch: &DriverLaunch,
     script: &str,
@@ -20,7 +19,7 @@ pub async fn run(
     board: &ProgressBoard,
 ) -> Result<(), DriverError> {
     let task = DriverTask::of_script(script)
-        .map_err(|error| DriverError::Dialect(with_hint(error, NOT_RETRYABLE)))?;
+        .map_err(|error| DriverError::Failed(with_hint(error, NOT_RETRYABLE)))?;
     let options = SourceDefinition::options_in(&launch.conf);
     match task {
         DriverTask::Verify(task) => session
@@ -28,7 +27,7 @@ pub async fn run(
                 sync::verify(cx, &task, options)
             })
             .await
-            .map_err(|error| DriverError::Dialect(redacted(&error.message).into_owned())),
+            .map_err(|error| DriverError::Failed(redacted(&error.message).into_owned())),
         DriverTask::Sync(task) => {
             let running =
                 session.on_executors(format!("sync {}", task.definition.name), move |cx, session| {
@@ -36,7 +35,7 @@ pub async fn run(
                 });
             running.await.map_err(|error| {
                 let message = redacted(&error.message);
-                DriverError::Dialect(if is_retryable(&error) {
+                DriverError::Failed(if is_retryable(&error) {
                     message.into_owned()
                 } else {
                     with_hint(message, NOT_RETRYABLE)
@@ -46,12 +45,12 @@ pub async fn run(
         DriverTask::Release { id } => session
             .in_driver(move |cx| sync::release(cx, &id, &options))
             .await
-            .map_err(|error| DriverError::Dialect(redacted(&error.message).into_owned())),
+            .map_err(|error| DriverError::Failed(redacted(&error.message).into_owned())),
         DriverTask::Sample => {
             let sampled = session
                 .in_driver(move |cx| sync::sample(cx, options))
                 .await
-                .map_err(|error| DriverError::Dialect(redacted(&error.message).into_owned()))?;
+                .map_err(|error| DriverError::Failed(redacted(&error.message).into_owned()))?;
             board.console(|told| told.sample = Some(sample(sampled)));
             Ok(())
         }

@@ -1,6 +1,8 @@
 //! Parquet and Arrow files whose metadata misleads, through SQL. Each query runs with both of Parquet's decoders, after its plan has been
 //! encoded and decoded.
 
+use crate::encoding::task_context;
+use crate::sql::Sql;
 use ::parquet::arrow::ArrowWriter;
 use ::parquet::data_type::{ByteArray, FixedLenByteArray, Int96, Int96Type};
 use ::parquet::file::metadata::{
@@ -21,16 +23,16 @@ use datafusion::error::Result;
 use datafusion::execution::SessionStateBuilder;
 use datafusion::physical_plan::collect;
 use datafusion::prelude::{SessionConfig, SessionContext};
+use datafusion_distributed::DistributedCodec;
 use datafusion_proto::bytes::{
     physical_plan_from_bytes_with_extension_codec, physical_plan_to_bytes_with_extension_codec,
 };
-use datafusion_proto::physical_plan::ComposedPhysicalExtensionCodec;
-use firesteel_engine::rules::with_rules;
-use firesteel_parquet::ParquetCodec;
+use firesteel_engine::registry::registry;
+use firesteel_proto::v1::task_failure::Kind;
 use firesteel_runtime::error_text::{friendly, shortened};
+use firesteel_runtime::tasks::classify;
 use firesteel_sources::PlanTarget;
-use firesteel_sources::SourceError;
-use firesteel_sources::columnar::{ArrowFiles, Zone, gregorian_day};
+use firesteel_sources::columnar::{Zone, gregorian_day};
 use std::sync::Arc;
 
 /// 0001-01-01 and 1500-03-01 as the Julian calendar counts them, and 9999-12-31.
@@ -38,7 +40,7 @@ const DAYS: [i32; 3] = [-719_164, -171_595, 2_932_896];
 const DAY_MICROS: i64 = 86_400_000_000;
 
 struct Table {
-    context: SessionContext,
+    context: Sql,
     directory: tempfile::TempDir,
 }
 
@@ -50,12 +52,10 @@ impl Table {
         }
         let config = SessionConfig::new().with_target_partitions(2).with_repartition_file_min_size(1);
         let builder = SessionStateBuilder::new().with_default_features().with_config(config);
-        let builder = with_rules(builder, PlanTarget::ThisProcess);
-        let builder = ArrowFiles::register(firesteel_parquet::register(builder));
-        let context =
-            SessionContext::new_with_state(firesteel_runtime::tables::factory::register(builder).build());
-        let location = directory.path().display();
-        context.sql(&format!("CREATE EXTERNAL TABLE t STORED AS {format} LOCATION '{location}/'")).await?;
+        let builder = registry(&Default::default()).for_planning(builder, PlanTarget::ThisProcess);
+        let context = Sql::of(SessionContext::new_with_state(builder.build()));
+        let options = format!("path '{}', mergeSchema true", directory.path().display());
+        context.execute(format!("CREATE TEMPORARY VIEW t USING {format} OPTIONS ({options})")).await?;
         Ok(Self { context, directory })
     }
 
@@ -64,10 +64,11 @@ impl Table {
     }
 
     async fn run(&self, query: &str, is_selective: bool) -> Result<String> {
-        let codec = ComposedPhysicalExtensionCodec::new(vec![Arc::new(ParquetCodec), Arc::new(ArrowFiles)]);
+        let task = task_context(&self.context);
+        let codec = DistributedCodec::new_combined_with_user(&self.context.copied_config());
         let plan = self.context.sql(query).await?.create_physical_plan().await?;
         let sent = physical_plan_to_bytes_with_extension_codec(plan, &codec)?;
-        let plan = physical_plan_from_bytes_with_extension_codec(&sent, &self.context.task_ctx(), &codec)?;
+        let plan = physical_plan_from_bytes_with_extension_codec(&sent, &task, &codec)?;
         let plan = plan.transform_up(|node| {
             let scan = firesteel_parquet::selective(&node, Vec::new()).filter(|_| is_selective);
             Ok(scan.map_or(Transformed::no(node), Transformed::yes))
@@ -142,7 +143,8 @@ async fn no_use_of_statistics_loses_nan() {
         };
         let table = Table::parquet(&[file(0..3), file(3..9)]).await;
         let location = format!("{}/", table.directory.path().display());
-        table.context.register_parquet("of_a_program", location, Default::default()).await.unwrap();
+        let of_a_program = table.context.read_parquet(location, Default::default()).await.unwrap();
+        table.context.create_view("of_a_program", of_a_program).await;
         let cases = [
             ("SELECT id FROM t WHERE x > 100", "1 7"),
             ("SELECT id FROM of_a_program WHERE x > 100", "1 7"),
@@ -207,16 +209,13 @@ fn a_footer_counts_the_rows_of_its_row_groups() {
 }
 
 #[tokio::test]
-async fn a_file_is_sorted_only_if_its_row_groups_follow_each_other() {
-    for (values, is_sorted) in [([1, 3, 2, 4], false), ([1, 2, 3, 4], true)] {
-        let key = SortingColumn { column_idx: 0, descending: false, nulls_first: false };
-        let file = written(&[("n", integers(values))], in_groups_of(2).set_sorting_columns(Some(vec![key])));
-        let table = Table::parquet(&[file]).await;
-        table.context.sql("SET datafusion.optimizer.repartition_file_scans = false").await.unwrap();
-        table.check(&[("SELECT n FROM t ORDER BY n", "1 2 3 4")]).await;
-        let plan = table.context.sql("SELECT n FROM t").await.unwrap().create_physical_plan().await.unwrap();
-        assert_eq!(plan.properties().output_ordering().is_some(), is_sorted);
-    }
+async fn a_file_whose_row_groups_are_each_sorted_is_still_sorted_by_a_query() {
+    let key = SortingColumn { column_idx: 0, descending: false, nulls_first: true };
+    let file =
+        written(&[("n", integers([1, 3, 2, 4]))], in_groups_of(2).set_sorting_columns(Some(vec![key])));
+    let table = Table::parquet(&[file]).await;
+    table.context.set("optimizer.repartition_file_scans", false);
+    table.check(&[("SELECT n FROM t ORDER BY n", "1 2 3 4")]).await;
 }
 
 fn of_spark(version: &str, more: &[(&str, &str)]) -> WriterPropertiesBuilder {
@@ -268,7 +267,7 @@ async fn int96_reaches_from_year_1_to_9999() {
         column.typed::<Int96Type>().write_batch(&values, None, None).unwrap();
         column.close().unwrap();
         group.close().unwrap();
-        let rows = format!("{first}T00:00:00.000001 9999-12-31T00:00:00.000001");
+        let rows = format!("{first}T00:00:00.000001Z 9999-12-31T00:00:00.000001Z");
         Table::parquet(&[file.into_inner().unwrap()]).await.check(&[("SELECT s['ts'] FROM t", &rows)]).await;
     }
 }
@@ -351,7 +350,7 @@ async fn a_damaged_file_is_named_and_not_retried() {
                 };
                 let error = rows.await.expect_err(format);
                 assert!(friendly(&error).contains(&format!("/1.{format}: cannot be read as ")), "{error}");
-                assert!(SourceError::find(&error).is_some_and(|error| !error.is_retryable), "{error}");
+                assert_eq!(classify(&error).kind(), Kind::Fatal, "{error}");
             }
         }
     }

@@ -1,12 +1,14 @@
 //! What arrives on an executor is what was sent: plans go through the encoding by which they travel, and are compared operator by operator.
 
+use crate::sql::Sql;
 use arrow::datatypes::{DataType, IntervalMonthDayNano, TimeUnit};
 use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::execution::{SessionStateBuilder, TaskContext};
 use datafusion::functions_aggregate::expr_fn::max;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
-use datafusion::prelude::{SessionContext, abs, col, make_array};
+use datafusion::prelude::{SessionConfig, SessionContext, abs, col};
 use datafusion_distributed::{DistributedCodec, DistributedLeafExec, NetworkBoundaryExt, Stage};
 use datafusion_proto::bytes::{
     physical_plan_from_bytes_with_proto_converter, physical_plan_to_bytes_with_proto_converter,
@@ -18,13 +20,14 @@ use firesteel_engine::registry::registry;
 use firesteel_engine::serde::{folded, with_knowledge};
 use firesteel_engine::session;
 use firesteel_engine::settings::Settings;
-use firesteel_runtime::plans::physical::physical_plan;
-use firesteel_sources::write::CommitExec;
 use std::path::Path;
 use std::sync::Arc;
 
 /// A session over two tables of several files, in which scans are cut as finely as can be.
-pub async fn tables(dir: &Path) -> SessionContext {
+pub async fn tables(dir: &Path) -> Sql {
+    let settings = Settings { scan_bytes_per_partition: Some(1), ..Settings::default() };
+    let runtime = session::runtime(&settings, None, dir).unwrap();
+    let ctx = Sql::of(planning_session(&settings, runtime, &registry(&Default::default()), 3).unwrap());
     for table in ["t", "u"] {
         std::fs::create_dir(dir.join(table)).unwrap();
         for file in 0..3 {
@@ -32,18 +35,17 @@ pub async fn tables(dir: &Path) -> SessionContext {
             let text = format!("id,k,v,name\n{}", rows.collect::<String>());
             std::fs::write(dir.join(table).join(format!("{file}.csv")), text).unwrap();
         }
-    }
-    let settings = Settings { scan_bytes_per_partition: Some(1), ..Settings::default() };
-    let runtime = session::runtime(&settings, None, dir).unwrap();
-    let ctx = planning_session(&settings, runtime, &registry(&Default::default()), 3).unwrap();
-    for table in ["t", "u"] {
-        let sql = format!(
-            "CREATE EXTERNAL TABLE {table} (id BIGINT, k INT, v BIGINT, name VARCHAR) STORED AS CSV LOCATION '{}/'",
-            dir.join(table).display()
-        );
-        ctx.sql(&sql).await.unwrap();
+        csv_view(&ctx, table, &dir.join(table), "").await;
     }
     ctx
+}
+
+pub async fn csv_view(ctx: &Sql, name: &str, path: &Path, more_options: &str) {
+    let options = format!("path '{}', header true{more_options}", path.display());
+    let columns = "id BIGINT, k INT, v BIGINT, name STRING";
+    ctx.execute(format!("CREATE TEMPORARY VIEW {name} ({columns}) USING csv OPTIONS ({options})"))
+        .await
+        .unwrap();
 }
 
 /// The fragments that travel to the first task of each stage.
@@ -75,9 +77,17 @@ fn first_task(stage: &Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
     task.unwrap().data
 }
 
+/// With the functions that a task knows.
+pub fn task_context(ctx: &SessionContext) -> Arc<TaskContext> {
+    let config = SessionConfig::from(Arc::unwrap_or_clone(Arc::clone(ctx.state().config_options())));
+    let builder = firesteel_expressions::register_for_tasks(
+        SessionStateBuilder::new().with_default_features().with_config(config),
+    );
+    registry(&Default::default()).for_tasks(builder).build().task_ctx()
+}
+
 fn arrived(ctx: &SessionContext, plan: &Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
-    let builder = datafusion::execution::SessionStateBuilder::new_from_existing(ctx.state());
-    let task = firesteel_expressions::register_for_tasks(builder).build().task_ctx();
+    let task = task_context(ctx);
     let codec = DistributedCodec::new_combined_with_user(task.session_config());
     let converter = DeduplicatingProtoConverter::default();
     let bytes = physical_plan_to_bytes_with_proto_converter(Arc::clone(plan), &codec, &converter).unwrap();
@@ -132,47 +142,37 @@ fn without(text: &str, field: &str) -> String {
 async fn what_arrives_is_what_was_sent() {
     let dir = tempfile::tempdir().unwrap();
     let ctx = tables(dir.path()).await;
-    let out = dir.path().join("out");
-    let out = out.display();
     let statements = [
-        "SELECT k, sum(v) FILTER (WHERE v > 10), count(DISTINCT name), array_agg(id ORDER BY v DESC) FROM t GROUP BY k".to_owned(),
-        "SELECT id, lag(v) OVER (ORDER BY id) AS a, row_number() OVER (ORDER BY id DESC) AS b FROM t".to_owned(),
-        "SELECT id, lead(v, 2, 0) OVER (PARTITION BY k ORDER BY id DESC), first_value(v) OVER (PARTITION BY k ORDER BY id) FROM t".to_owned(),
-        "SELECT id, last_value(v) IGNORE NULLS OVER (ORDER BY id), nth_value(v, 2) IGNORE NULLS OVER (ORDER BY id) FROM t".to_owned(),
-        "SELECT id, sum(v) FILTER (WHERE v > 10) OVER (ORDER BY id ROWS BETWEEN 2 PRECEDING AND CURRENT ROW) FROM t".to_owned(),
-        "SELECT id, array_agg(v) OVER (ORDER BY id), array_agg(v) OVER (ORDER BY id DESC) FROM t".to_owned(),
-        "SELECT id, max(v) OVER (ORDER BY v RANGE BETWEEN 5 PRECEDING AND 5 FOLLOWING), ntile(3) OVER (ORDER BY id) FROM t".to_owned(),
-        "SELECT t.id FROM t JOIN u ON t.k = u.k AND t.v + 5 < u.v ORDER BY t.id LIMIT 7 OFFSET 2".to_owned(),
-        "SELECT t.id, u.id FROM t LEFT JOIN u ON t.id = u.id AND t.v > 3 WHERE t.name LIKE 'n%1'".to_owned(),
-        "SELECT * FROM t WHERE NOT EXISTS (SELECT 1 FROM u WHERE u.k = t.k AND u.v > t.v)".to_owned(),
-        "SELECT k, v, grouping(k), count(*) FROM t GROUP BY GROUPING SETS ((k, v), (k), ())".to_owned(),
-        "SELECT k FROM t UNION ALL SELECT k FROM u LIMIT 5".to_owned(),
-        "SELECT k FROM t INTERSECT SELECT k FROM u".to_owned(),
-        "SELECT id FROM t LIMIT 4294967301".to_owned(),
-        "SELECT count(*) FROM (SELECT id FROM t WHERE v > 5 LIMIT 4294967296)".to_owned(),
-        "SELECT unnest([k, id]) AS x, CASE WHEN v > 5 THEN 'a' ELSE name END FROM t".to_owned(),
-        "SELECT CAST(v AS DECIMAL(20, 3)) * 1.25, TRY_CAST(name AS INT), v IN (1, 2, NULL) FROM t".to_owned(),
-        "SELECT date_trunc('month', now()), to_timestamp(v), v % 3, -v FROM t".to_owned(),
-        "SELECT x, y FROM (VALUES (1, 'a'), (2, NULL)) AS v(x, y) WHERE x > 1".to_owned(),
-        "SELECT b.kind, t.id, count(*) OVER (PARTITION BY b.kind) FROM t LEFT JOIN (SELECT 5 AS kind, id FROM u) b ON t.id = b.id".to_owned(),
-        "SELECT first_value(v ORDER BY id DESC) FILTER (WHERE v > 1), string_agg(name, '; ' ORDER BY id), approx_percentile_cont(0.5) WITHIN GROUP (ORDER BY v) FROM t GROUP BY k".to_owned(),
-        "SELECT id FROM t WHERE v > (SELECT avg(v) FROM u WHERE u.k = t.k) AND id NOT IN (SELECT v FROM u)".to_owned(),
-        "SELECT t.id FROM t FULL JOIN u ON t.id = u.id + 1 WHERE t.name IS DISTINCT FROM u.name".to_owned(),
-        "SELECT t.id FROM t, u WHERE t.v > u.v AND t.name || u.name = 'x' ORDER BY t.id DESC NULLS LAST LIMIT 3".to_owned(),
-        "SELECT struct(id, name), {'a': v}, map(['k'], [v]), [1, NULL, v][2], name ~ '^n.*1$', name ILIKE '%N%' FROM t".to_owned(),
-        "SELECT EXTRACT(year FROM TIMESTAMP '2024-01-05 10:00:00' + INTERVAL '1 month'), overlay(name PLACING 'x' FROM 2) FROM t".to_owned(),
-        format!("COPY (SELECT id, DATE '2024-01-05' AS day FROM t) TO '{out}/a.csv'"),
-        format!("COPY (SELECT * FROM t) TO '{out}/b/' STORED AS CSV OPTIONS ('format.date_format' '%d.%m.%Y', 'format.timestamp_tz_format' '%s', 'format.compression' 'gzip', 'format.compression_level' '3')"),
-        format!("COPY (SELECT * FROM t) TO '{out}/c/' STORED AS PARQUET PARTITIONED BY (k) OPTIONS ('format.metadata::who' 'me', 'format.compression' 'zstd(5)')"),
-        format!("COPY (SELECT * FROM t) TO '{out}/d.json' OPTIONS ('format.compression' 'gzip', 'format.compression_level' '9')"),
+        "SELECT k, sum(v) FILTER (WHERE v > 10), count(DISTINCT name), max_by(id, v) FROM t GROUP BY k",
+        "SELECT id, lag(v) OVER (ORDER BY id) AS a, row_number() OVER (ORDER BY id DESC) AS b FROM t",
+        "SELECT id, lead(v, 2, 0) OVER (PARTITION BY k ORDER BY id DESC), first_value(v) OVER (PARTITION BY k ORDER BY id) FROM t",
+        "SELECT id, last_value(v) IGNORE NULLS OVER (ORDER BY id), nth_value(v, 2) IGNORE NULLS OVER (ORDER BY id) FROM t",
+        "SELECT id, sum(v) FILTER (WHERE v > 10) OVER (ORDER BY id ROWS BETWEEN 2 PRECEDING AND CURRENT ROW) FROM t",
+        "SELECT id, last_value(v) OVER (ORDER BY id), last_value(v) OVER (ORDER BY id DESC) FROM t",
+        "SELECT id, max(v) OVER (ORDER BY v RANGE BETWEEN 5 PRECEDING AND 5 FOLLOWING), ntile(3) OVER (ORDER BY id) FROM t",
+        "SELECT t.id FROM t JOIN u ON t.k = u.k AND t.v + 5 < u.v ORDER BY t.id LIMIT 7 OFFSET 2",
+        "SELECT t.id, u.id FROM t LEFT JOIN u ON t.id = u.id AND t.v > 3 WHERE t.name LIKE 'n%1'",
+        "SELECT * FROM t WHERE NOT EXISTS (SELECT 1 FROM u WHERE u.k = t.k AND u.v > t.v)",
+        "SELECT k, v, grouping(k), count(*) FROM t GROUP BY GROUPING SETS ((k, v), (k), ())",
+        "SELECT k FROM t UNION ALL SELECT k FROM u LIMIT 5",
+        "SELECT k FROM t INTERSECT SELECT k FROM u",
+        "SELECT id FROM t LIMIT 2147483647",
+        "SELECT count(*) FROM (SELECT id FROM t WHERE v > 5 LIMIT 2147483646)",
+        "SELECT explode(array(k, id)) AS x, CASE WHEN v > 5 THEN 'a' ELSE name END FROM t",
+        "SELECT CAST(v AS DECIMAL(20, 3)) * 1.25, TRY_CAST(name AS INT), v IN (1, 2, NULL) FROM t",
+        "SELECT date_trunc('month', now()), to_timestamp(v), v % 3, -v FROM t",
+        "SELECT x, y FROM (VALUES (1, 'a'), (2, NULL)) AS v(x, y) WHERE x > 1",
+        "SELECT b.kind, t.id, count(*) OVER (PARTITION BY b.kind) FROM t LEFT JOIN (SELECT 5 AS kind, id FROM u) b ON t.id = b.id",
+        "SELECT first_value(v) FILTER (WHERE v > 1), listagg(name, '; ') WITHIN GROUP (ORDER BY id), approx_percentile(v, 0.5) FROM t GROUP BY k",
+        "SELECT id FROM t WHERE v > (SELECT avg(v) FROM u WHERE u.k = t.k) AND id NOT IN (SELECT v FROM u)",
+        "SELECT t.id FROM t FULL JOIN u ON t.id = u.id + 1 WHERE t.name IS DISTINCT FROM u.name",
+        "SELECT t.id FROM t, u WHERE t.v > u.v AND t.name || u.name = 'x' ORDER BY t.id DESC NULLS LAST LIMIT 3",
+        "SELECT struct(id, name), named_struct('a', v), map('k', v), array(1, NULL, v)[2], name RLIKE '^n.*1$', name ILIKE '%N%' FROM t",
+        "SELECT EXTRACT(year FROM TIMESTAMP '2024-01-05 10:00:00' + INTERVAL '1 month'), overlay(name PLACING 'x' FROM 2) FROM t",
     ];
     let mut differences = Vec::new();
     for sql in statements {
-        let optimized = ctx.sql(&sql).await.unwrap().into_optimized_plan().unwrap();
-        let plan = match sql.starts_with("COPY") {
-            true => CommitExec::take_off(physical_plan(&optimized, &ctx.state()).await.unwrap()).0,
-            false => ctx.state().create_physical_plan(&optimized).await.unwrap(),
-        };
+        let plan = ctx.plan(sql).await;
         for fragment in fragments(&keep_work_off_the_driver(plan, false).unwrap()) {
             let arrived = arrived(&ctx, &fragment);
             assert_eq!(arrived.schema(), fragment.schema(), "{sql}");
@@ -201,7 +201,7 @@ async fn a_plan_may_be_deeper_than_messages_can_be() {
         format!(", q{level} AS (SELECT k, max(v) + {level} AS v FROM q{} GROUP BY k)", level - 1)
     });
     let sql = format!("WITH q0 AS (SELECT k, v FROM t){} SELECT * FROM q30", steps.collect::<String>());
-    let plan = ctx.sql(&sql).await.unwrap().create_physical_plan().await.unwrap();
+    let plan = ctx.plan(&sql).await;
     let plan = folded(keep_work_off_the_driver(plan, false).unwrap()).unwrap();
     let fragments = fragments(&plan);
     let deepest = fragments.iter().map(|fragment| told(fragment).matches("AggregateExec").count()).max();
@@ -217,18 +217,16 @@ async fn a_deep_expression_may_be_in_any_operator_far_below_the_top_of_its_stage
     let ctx = tables(dir.path()).await;
     let deep = (0..21).fold(col("v"), |inner, _| abs(inner - col("id")));
 
-    let in_scan = ctx.table("t").await.unwrap().select([deep.clone().alias("w")]);
+    let in_scan = ctx.sql("SELECT * FROM t").await.unwrap().select([deep.clone().alias("w")]);
     let shuffled = ctx.sql("SELECT k, max(id) AS id, max(v) AS v FROM t GROUP BY k").await.unwrap();
     let in_aggregate = shuffled.aggregate(vec![col("k")], vec![max(deep).alias("w")]);
 
     for frame in [in_scan, in_aggregate] {
-        let mut frame = frame.unwrap();
-        for _ in 0..6 {
-            let lists = frame.select([make_array(vec![col("w")]).alias("w")]).unwrap();
-            frame = lists.unnest_columns(&["w"]).unwrap();
-        }
+        ctx.create_view("deep", frame.unwrap()).await;
+        let query = (0..6)
+            .fold("deep".to_owned(), |inner, _| format!("(SELECT explode(array(w)) AS w FROM {inner})"));
 
-        let plan = frame.create_physical_plan().await.unwrap();
+        let plan = ctx.plan(&query).await;
         let plan = folded(keep_work_off_the_driver(plan, false).unwrap()).unwrap();
         for fragment in fragments(&plan) {
             assert_eq!(told(&arrived(&ctx, &fragment)), told(&fragment));
@@ -249,7 +247,7 @@ async fn what_was_known_of_other_stages_is_known_where_their_rows_are_read() {
         "SELECT k, id, count(*) FROM t WHERE k = 1 GROUP BY k, id",
         "SELECT a, count(*) FROM (SELECT k AS a, v AS b FROM t WHERE k = v ORDER BY a LIMIT 9) q GROUP BY b, a ORDER BY b",
     ] {
-        let plan = ctx.sql(sql).await.unwrap().create_physical_plan().await.unwrap();
+        let plan = ctx.plan(sql).await;
         let plan = with_knowledge(keep_work_off_the_driver(plan, false).unwrap()).unwrap();
         let stage = Arc::clone(plan.children()[0]).transform_down(|node| {
             Ok(match node.downcast_ref::<DistributedLeafExec>() {

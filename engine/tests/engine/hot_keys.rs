@@ -1,6 +1,7 @@
 //! Joins and windows whose hot keys are split give the rows of the plain plan.
 
-use crate::tuned::{context, sorted_rows};
+use crate::sql::{Sql, join};
+use crate::tuned::{context, over, sorted_rows};
 use arrow::array::RecordBatch;
 use arrow::compute::concat_batches;
 use datafusion::datasource::MemTable;
@@ -19,15 +20,16 @@ use std::sync::Arc;
 
 /// Two hot keys, of which one is NULL, and many others.
 const ROWS: &str = "WITH r AS (
-    SELECT CASE WHEN many < 180 THEN 7 WHEN many > 340 THEN many END AS k, nullif(many / 9, 5) AS n,
+    SELECT CASE WHEN many < 180 THEN 7 WHEN many > 340 THEN many END AS k, nullif(many div 9, 5) AS n,
         CASE WHEN many % 97 = 0 THEN text END AS rare, scattered * 2000 + sorted AS id, few, text
     FROM t WHERE sorted % 8 = 0)";
 
-struct InProcess(SessionState);
+struct InProcess(SessionState, Sql);
 
 impl InProcess {
-    fn new() -> Self {
-        let mut state = context().state();
+    async fn new() -> Self {
+        let context = context().await;
+        let mut state = context.state();
         state.config_mut().set_extension(Arc::new(SplitsHotKeys));
         state.config_mut().options_mut().optimizer.hash_join_single_partition_threshold = 0;
         Self(
@@ -36,6 +38,7 @@ impl InProcess {
                 PlanTarget::ThisProcess,
             )
             .build(),
+            context,
         )
     }
 
@@ -47,7 +50,7 @@ impl InProcess {
     /// Says whether anything was split.
     async fn assert_same_rows(&mut self, query: &str) -> bool {
         let state = self.0.clone();
-        let plan = state.create_logical_plan(&format!("{ROWS} {query}")).await.unwrap();
+        let plan = self.1.sql(&format!("{ROWS} {query}")).await.expect(query).into_unoptimized_plan();
         let plan = optimized(&state, &plan, Sharing::Required, None).await.unwrap().plan;
         let expected = sorted_rows(&self.rows(&plan).await);
 
@@ -82,7 +85,7 @@ impl Prelude for InProcess {
 
 #[tokio::test]
 async fn windows_in_pieces() {
-    let mut engine = InProcess::new();
+    let mut engine = InProcess::new().await;
     let totals = "count(rare); sum(few); max(rare); min(id)";
     let edges =
         "first_value(few); last_value(few); first_value(rare) IGNORE NULLS; last_value(rare) IGNORE NULLS";
@@ -104,9 +107,8 @@ async fn windows_in_pieces() {
             ("ORDER BY n RANGE BETWEEN 2 PRECEDING AND 1 FOLLOWING", ranks),
             ("ORDER BY n DESC RANGE BETWEEN 1 PRECEDING AND UNBOUNDED FOLLOWING", "rank()"),
         ] {
-            let calls = totals.split("; ").chain(others.split("; ")).enumerate();
-            let calls: String = calls.map(|(at, call)| format!(", {call} OVER w AS c{at}")).collect();
-            let query = format!("SELECT id{calls} FROM r WINDOW w AS ({keys} {order})");
+            let calls = Vec::from_iter(totals.split("; ").chain(others.split("; ")));
+            let query = format!("SELECT id{} FROM r", over(calls.iter(), &format!("{keys} {order}")));
             assert!(engine.assert_same_rows(&query).await, "not split: {query}");
         }
     }
@@ -114,7 +116,7 @@ async fn windows_in_pieces() {
 
 #[tokio::test]
 async fn only_windows_that_gain_and_stay_right_are_split() {
-    let mut engine = InProcess::new();
+    let mut engine = InProcess::new().await;
     for (query, is_split) in [
         ("SELECT id, rank() OVER (ORDER BY n), sum(few) OVER (PARTITION BY k ORDER BY id) FROM r", true),
         ("SELECT id, rank() OVER (PARTITION BY n ORDER BY id) FROM r", false),
@@ -129,15 +131,16 @@ async fn only_windows_that_gain_and_stay_right_are_split() {
 
 #[tokio::test]
 async fn joins_of_every_type_with_hot_keys_on_either_side() {
-    let mut engine = InProcess::new();
+    let mut engine = InProcess::new().await;
     let even = "(SELECT nullif(many, 3) AS k, few FROM t WHERE sorted % 5 = 1)";
     // Fewer rows than the key has pieces.
     let few = "(SELECT k, few FROM r WHERE id % 19 = 0)";
 
     for kind in ["", "LEFT", "RIGHT", "FULL", "LEFT SEMI", "LEFT ANTI", "RIGHT SEMI", "RIGHT ANTI"] {
         for (left, right) in [("r", even), (even, few), (few, few)] {
+            let sides = join(&format!("{left} a"), kind, &format!("{right} b"));
             for condition in ["a.k = b.k", "a.k = b.k AND a.few < b.few", "a.k IS NOT DISTINCT FROM b.k"] {
-                let query = format!("SELECT * FROM {left} a {kind} JOIN {right} b ON {condition}");
+                let query = format!("SELECT * FROM {sides} ON {condition}");
                 let is_split = engine.assert_same_rows(&query).await;
                 assert!(is_split || left != "r" || condition != "a.k = b.k", "not split: {query}");
             }

@@ -1,10 +1,10 @@
 //! Each operator and aggregate that a plan can have declares the bound of its memory in `memory_bounds.txt`.
 
-use arrow::array::{ArrayRef, Int64Array};
+use arrow::array::{ArrayRef, Int64Array, RecordBatch};
 use arrow::compute::cast;
-use datafusion::execution::SessionStateBuilder;
+use datafusion::execution::{FunctionRegistry, SessionStateBuilder};
 use datafusion::physical_plan::aggregates::AggregateExec;
-use datafusion::prelude::{SessionConfig, SessionContext};
+use datafusion::prelude::{SessionConfig, SessionContext, col};
 use datafusion_proto::physical_plan::AsExecutionPlan;
 use datafusion_proto::protobuf::PhysicalPlanNode;
 use firesteel_runtime::session::with_extensions;
@@ -90,9 +90,12 @@ fn each_aggregate_declares_its_bound() {
     assert_declared("aggregate", of_engine.chain(of_spark.map(str::to_owned)).collect());
 }
 
-/// The size of a state after a few distinct numbers, and after many. `None` unless the call takes numbers.
-async fn state_bytes(context: &SessionContext, call: &str) -> Option<[usize; 2]> {
-    let query = context.sql(&format!("SELECT {call} FROM range(9)")).await.ok()?;
+/// The size of a state after a few distinct numbers, and after many. `None` unless there is such an aggregate of numbers.
+async fn state_bytes(context: &SessionContext, name: &str, arguments: usize) -> Option<[usize; 2]> {
+    let numbers: ArrayRef = Arc::new(Int64Array::from_iter_values(0..9));
+    let rows = context.read_batch(RecordBatch::try_from_iter([("n", numbers)]).unwrap()).unwrap();
+    let call = context.udaf(name).ok()?.call([col("n"), -col("n")][..arguments].to_vec());
+    let query = rows.aggregate(Vec::new(), vec![call]).ok()?;
     let plan = query.create_physical_plan().await.ok()?;
     let aggregate = plan.downcast_ref::<AggregateExec>()?;
     let call = &aggregate.aggr_expr()[0];
@@ -116,10 +119,9 @@ async fn fixed_states_do_not_grow_and_others_are_counted() {
     let mut measured = 0;
 
     for (name, bound) in declared("aggregate").into_iter().filter(|(_, bound)| *bound != "sketch") {
-        for call in
-            [format!("{name}(value)"), format!("spark_{name}(value)"), format!("spark_{name}(value, -value)")]
-        {
-            let Some([few, many]) = state_bytes(&context, &call).await else { continue };
+        let of_spark = format!("spark_{name}");
+        for (call, arguments) in [(&name, 1), (&of_spark, 1), (&of_spark, 2)] {
+            let Some([few, many]) = state_bytes(&context, call, arguments).await else { continue };
             assert_eq!(many > few + 10_000, bound != "fixed", "{call}: {few} and {many} bytes");
             measured += 1;
         }

@@ -1,6 +1,8 @@
 //! Which mode a query runs in, and into how many tasks it is cut.
 
+use crate::sql::Sql;
 use datafusion::arrow::error::ArrowError;
+use datafusion::dataframe::DataFrameWriteOptions;
 use datafusion::error::DataFusionError;
 use datafusion::prelude::{ParquetReadOptions, SessionContext};
 use firesteel_engine::driver::mode::{Choice, Files, Risk, is_retryable, stage_tasks, stages_would_help};
@@ -68,13 +70,13 @@ fn who_names_a_mode_gets_it() {
 async fn joins_hold_one_side_and_sorts_all_but_aggregates_little() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("t.parquet").display().to_string();
-    let ctx = SessionContext::new();
+    let ctx = Sql::of(SessionContext::new());
     // In no order, or there would be nothing to sort.
-    let mixed = "value * 7919 % 100003";
+    let mixed = "id * 7919 % 100003";
     let rows =
-        format!("SELECT {mixed} AS a, value AS b, {mixed} AS c, value AS d FROM generate_series(1, 100000)");
-    ctx.sql(&format!("COPY ({rows}) TO '{path}'")).await.unwrap().collect().await.unwrap();
-    ctx.register_parquet("t", &path, ParquetReadOptions::default()).await.unwrap();
+        ctx.sql(&format!("SELECT {mixed} AS a, id AS b, {mixed} AS c, id AS d FROM range(1, 100001)")).await;
+    rows.unwrap().write_parquet(&path, DataFrameWriteOptions::new(), None).await.unwrap();
+    ctx.create_view("t", ctx.read_parquet(&path, ParquetReadOptions::default()).await.unwrap()).await;
     let whole = std::fs::metadata(&path).unwrap().len();
     let (quarter, by_rows) = (whole / 4, 100_000 * 100 / 3);
     for (sql, scanned, held) in [
@@ -86,7 +88,7 @@ async fn joins_hold_one_side_and_sorts_all_but_aggregates_little() {
         ("SELECT count(x.b) FROM t x JOIN t y ON x.a = y.a WHERE y.c > x.d", 2 * whole, by_rows),
         ("SELECT count(*) FROM t x JOIN t y ON x.a = y.a WHERE y.c > 5 AND x.d > 5", 2 * whole, 2 * quarter),
     ] {
-        let plan = ctx.sql(sql).await.unwrap().create_physical_plan().await.unwrap();
+        let plan = ctx.plan(sql).await;
         let files = Files::of(&plan).unwrap();
         assert_eq!(files.scanned, scanned, "{sql}");
         // Which side a join builds from is the optimizer's choice.

@@ -18,12 +18,11 @@ use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::topk_aggregation::TopKAggregation;
 use datafusion::physical_plan::{ExecutionPlan, collect, displayable};
 use firesteel_common::settings::Rule;
-use firesteel_engine::local::ready;
+use firesteel_engine::driver::local::ready;
 use firesteel_engine::registry::registry;
 use firesteel_engine::rules::{optimizer_rules, physical_rules};
 use firesteel_engine::session::config;
 use firesteel_engine::settings::Settings;
-use firesteel_engine::sql::statement::with_planners;
 use firesteel_judge::choices::Choices;
 use firesteel_judge::nested::nested_table;
 use firesteel_judge::repeated::repeating;
@@ -213,7 +212,7 @@ fn session(way: Way, rules: &Rules) -> SessionState {
     }
 
     let builder = SessionStateBuilder::new().with_default_features().with_config(config);
-    let builder = registry(&BTreeMap::new()).for_planning(with_planners(builder), PlanTarget::ThisProcess);
+    let builder = registry(&BTreeMap::new()).for_planning(builder, PlanTarget::ThisProcess);
     let rules = if way.is_optimized { rules.clone() } else { rules.needed() };
     builder.with_optimizer_rules(rules.logical).with_physical_optimizer_rules(rules.physical).build()
 }

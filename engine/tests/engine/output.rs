@@ -1,7 +1,7 @@
 use arrow::array::{ArrayRef, Float64Array, Int64Array, ListArray, RecordBatch, StringArray, StructArray};
 use arrow::datatypes::{DataType, Field, Int64Type, Schema};
 use firesteel_common::OutputFormat;
-use firesteel_engine::output::{OutputError, ResultWriter};
+use firesteel_engine::driver::output::{OutputError, ResultWriter};
 use std::io::{self, Write};
 use std::sync::Arc;
 

@@ -1,5 +1,6 @@
 //! Our reader of Parquet, with the library's as the judge.
 
+use crate::sql::Sql;
 use ::parquet::arrow::ArrowWriter;
 use ::parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 use ::parquet::basic::{Compression, Encoding};
@@ -12,7 +13,6 @@ use arrow::compute::{cast, concat_batches, filter};
 use arrow::datatypes::{DataType, TimeUnit};
 use bytes::Bytes;
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::execution::SessionStateBuilder;
 use datafusion::physical_plan::{ExecutionPlan, collect};
 use datafusion::prelude::{SessionConfig, SessionContext};
 use firesteel_parquet::decode::hybrid::{self, Hybrid, SLACK};
@@ -309,21 +309,20 @@ fn snappy_agrees_with_its_library_on_whole_and_damaged_blocks() {
 
 /// The rows, which are the library's, and how many the scan has looked at and dropped.
 async fn scanned(file: &Bytes, query: &str) -> (usize, usize) {
-    scanned_with_columns(file, "", query).await
+    scanned_up_to(file, query, None).await
 }
 
-async fn scanned_with_columns(file: &Bytes, columns: &str, query: &str) -> (usize, usize) {
+/// A limit in the query itself would have ties broken by the rows' positions.
+async fn scanned_up_to(file: &Bytes, query: &str, limit: Option<usize>) -> (usize, usize) {
     let dir = tempfile::tempdir().unwrap();
     std::fs::create_dir(dir.path().join("part=7")).unwrap();
     std::fs::write(dir.path().join("part=7/one.parquet"), file).unwrap();
     let config = SessionConfig::new().with_target_partitions(1).with_batch_size(500);
-    let config = config.set_bool("datafusion.sql_parser.map_string_types_to_utf8view", columns.is_empty());
-    let builder = SessionStateBuilder::new().with_default_features().with_config(config);
-    let context = SessionContext::new_with_state(firesteel_parquet::register(builder).build());
-    let table =
-        format!("CREATE EXTERNAL TABLE t {columns} STORED AS PARQUET LOCATION '{}/'", dir.path().display());
-    context.sql(&table).await.unwrap();
-    let plan = || async { context.sql(query).await.unwrap().create_physical_plan().await.unwrap() };
+    let context = Sql::of(SessionContext::new_with_config(config));
+    let table = format!("CREATE TEMPORARY VIEW t USING parquet OPTIONS (path '{}')", dir.path().display());
+    context.execute(table).await.unwrap();
+    let rows = context.sql(query).await.unwrap().limit(0, limit).unwrap();
+    let plan = async || rows.clone().create_physical_plan().await.unwrap();
     let mut scans: Vec<Arc<dyn ExecutionPlan>> = Vec::new();
     let ours = plan().await.transform_up(|node| {
         let scan = firesteel_parquet::selective(&node, Vec::new());
@@ -370,7 +369,7 @@ async fn a_condition_that_fails_on_rows_which_another_drops_does_not_fail_the_sc
     let file = written(&table(), layouts().remove(0));
     // No row has the first, so the library never asks the second; the dictionary has its zero.
     assert_eq!(
-        scanned(&file, "SELECT id FROM t WHERE int64_4 % 2 = 5 AND 10 / int32_0 > 1").await,
+        scanned(&file, "SELECT id FROM t WHERE int64_4 % 2 = 5 AND 10 div int32_0 > 1").await,
         (ROWS, ROWS)
     );
 }
@@ -383,7 +382,10 @@ async fn joins_and_sorts_tell_the_scan_what_they_want() {
     assert!(scanned(&file, join).await.1 > ROWS * 9 / 10);
     let with_nulls = join.replace("key = int64_1", "(key IS NOT DISTINCT FROM int64_1)");
     assert_eq!(scanned(&file, &with_nulls).await.0, ROWS);
-    assert!(scanned(&file, "SELECT id, utf8_4 FROM t ORDER BY int64_4, id LIMIT 3").await.1 > ROWS / 2);
+    assert!(
+        scanned_up_to(&file, "SELECT id, utf8_4 FROM t ORDER BY int64_4 NULLS LAST, id", Some(3)).await.1
+            > ROWS / 2
+    );
 }
 
 #[tokio::test]
@@ -414,9 +416,8 @@ async fn a_text_is_read_and_pruned_in_whichever_form_its_writer_had_it() {
     for form in [DataType::Utf8, DataType::LargeUtf8, DataType::Utf8View] {
         let batch = RecordBatch::try_from_iter([("text", cast(&texts, &form).unwrap())]).unwrap();
         let file = written(&batch, WriterProperties::builder().set_max_row_group_row_count(Some(1000)));
-        let found =
-            scanned_with_columns(&file, "(text VARCHAR)", "SELECT text FROM t WHERE text > '2500'").await;
+        let found = scanned(&file, "SELECT text FROM t WHERE text > '2500'").await;
         assert_eq!(found.0, 1000, "{form}");
-        scanned_with_columns(&file, "(text VARCHAR)", "SELECT text FROM t").await;
+        scanned(&file, "SELECT text FROM t").await;
     }
 }

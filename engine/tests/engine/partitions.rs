@@ -1,6 +1,6 @@
 //! Plans over few rows that several tasks are worth.
 
-use crate::encoding::tables;
+use crate::encoding::{csv_view, tables};
 use arrow::datatypes::Schema;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::{FileGroup, FileScanConfigBuilder, ParquetSource};
@@ -35,16 +35,11 @@ async fn every_part_of_a_table_has_a_task_that_reads_it() {
     let dir = tempfile::tempdir().unwrap();
     let ctx = tables(dir.path()).await;
     // A file that cannot be cut, and one that may not be.
-    for (name, option) in [("g", "'format.newlines_in_values' 'true'"), ("h", "'format.has_header' 'true'")] {
-        let file = dir.path().join("t/0.csv");
-        let sql = format!(
-            "CREATE EXTERNAL TABLE {name} (id BIGINT, k INT, v BIGINT, name VARCHAR) STORED AS CSV LOCATION '{}' OPTIONS ({option})",
-            file.display()
-        );
-        ctx.sql(&sql).await.unwrap();
+    for (name, option) in [("g", ", multiLine true"), ("h", "")] {
+        csv_view(&ctx, name, &dir.path().join("t/0.csv"), option).await;
     }
     for repartition in [true, false] {
-        ctx.sql(&format!("SET datafusion.optimizer.repartition_file_scans = {repartition}")).await.unwrap();
+        ctx.set("optimizer.repartition_file_scans", repartition);
         for from in
             ["t", "g", "h", "g JOIN u ON g.k = u.k", "h LEFT JOIN u ON h.id = u.id", "u JOIN g ON g.v < u.v"]
         {

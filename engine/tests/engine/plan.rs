@@ -1,9 +1,10 @@
+use crate::sql::Sql;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::execution::SessionStateBuilder;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
-use datafusion::prelude::{SessionConfig, SessionContext};
+use datafusion::prelude::{SessionConfig, SessionContext, col};
 use datafusion_distributed::{
     DistributedExt, NetworkBoundaryExt, SessionStateBuilderExt, Stage, WorkerResolver,
 };
@@ -12,6 +13,7 @@ use firesteel_engine::driver::stages::show_plan;
 use firesteel_engine::driver::stages::{
     keep_results_on_executors, keep_work_off_the_driver, merge_within_tasks, stages,
 };
+use std::path::Path;
 use std::sync::Arc;
 use url::Url;
 
@@ -33,20 +35,24 @@ async fn unplaced(sql: &str) -> Arc<dyn ExecutionPlan> {
 
 async fn unplaced_with(config: SessionConfig, sql: &str) -> Arc<dyn ExecutionPlan> {
     let dir = tempfile::tempdir().unwrap();
+    with_table(config, dir.path()).await.plan(sql).await
+}
+
+async fn with_table(config: SessionConfig, dir: &Path) -> Sql {
     for file in ["a", "b", "c", "d"] {
-        std::fs::write(dir.path().join(format!("{file}.csv")), "k,v\n1,2\n3,4\n").unwrap();
+        std::fs::write(dir.join(format!("{file}.csv")), "k,v\n1,2\n3,4\n").unwrap();
     }
     let state = SessionStateBuilder::new()
         .with_default_features()
-        .with_config(config.with_target_partitions(2).with_information_schema(true))
+        .with_config(config.with_target_partitions(2))
         .with_distributed_worker_resolver(TwoExecutors)
         .with_distributed_file_scan_config_bytes_per_partition(1)
         .unwrap()
         .with_distributed_planner()
         .build();
-    let ctx = SessionContext::new_with_state(state);
-    ctx.register_csv("t", dir.path().to_str().unwrap(), Default::default()).await.unwrap();
-    ctx.sql(sql).await.unwrap().create_physical_plan().await.unwrap()
+    let ctx = Sql::of(SessionContext::new_with_state(state));
+    ctx.create_view("t", ctx.read_csv(dir.to_str().unwrap(), Default::default()).await.unwrap()).await;
+    ctx
 }
 
 /// What the driver itself would execute.
@@ -69,7 +75,6 @@ async fn the_driver_only_merges_and_limits() {
         "SELECT k, count(*) FROM t GROUP BY k HAVING count(*) > (SELECT avg(v) FROM t)",
         "SELECT a.k FROM t a JOIN t b ON a.k = b.v UNION ALL SELECT v FROM t",
         "SELECT row_number() OVER (ORDER BY k) FROM t",
-        "COPY (SELECT * FROM t) TO '/tmp/never-written/' STORED AS PARQUET",
     ] {
         let plan = planned(sql).await;
         let allowed = [
@@ -174,7 +179,6 @@ async fn every_stage_is_shown() {
 async fn kept_rows_lose_no_limit_and_are_not_read_by_the_driver() {
     for (sql, in_one_task) in [
         ("SELECT * FROM t", false),
-        ("SELECT k, v FROM t ORDER BY v", false),
         ("SELECT k, v FROM t ORDER BY v LIMIT 3", true),
         ("SELECT sum(v) FROM t", true),
         ("SELECT 1", true),
@@ -191,7 +195,11 @@ async fn kept_rows_lose_no_limit_and_are_not_read_by_the_driver() {
 }
 
 #[tokio::test]
-async fn the_catalog_is_read_where_it_is() {
-    let plan = planned("SELECT table_name FROM information_schema.tables ORDER BY table_name").await;
-    assert!(stages(&plan).unwrap().is_empty());
+async fn kept_rows_are_not_merged_into_one_order() {
+    let dir = tempfile::tempdir().unwrap();
+    let rows = with_table(SessionConfig::new(), dir.path()).await.sql("SELECT k, v FROM t").await.unwrap();
+    let sorted = rows.sort_by(vec![col("v")]).unwrap().create_physical_plan().await.unwrap();
+
+    let last = stages(&keep_results_on_executors(sorted).unwrap()).unwrap().pop().unwrap();
+    assert!(last.tasks > 1, "{last:?}");
 }

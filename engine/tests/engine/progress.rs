@@ -1,5 +1,5 @@
 use datafusion_distributed::TaskKey;
-use firesteel_engine::driver::progress::{ProgressBoard, TEXT_BYTES_MAX, TEXTS_BYTES_IN_ALL};
+use firesteel_engine::driver::progress::{ProgressBoard, TEXT_BYTES_MAX, TEXTS_BYTES_IN_ALL, summary};
 use firesteel_engine::driver::stages::StageShape;
 use firesteel_proto::v1::{StageProgress, TaskState};
 
@@ -11,8 +11,8 @@ fn shape(tasks: usize) -> StageShape {
 fn old_jobs_give_up_their_tasks_but_not_their_numbers() {
     let board = ProgressBoard::default();
     let text = "x".repeat(TEXT_BYTES_MAX + 1);
-    board.plan_jobs((0..40).map(|_| text.as_str()));
     for job in 0..40 {
+        board.add_job(job, &text);
         board.stages_planned(job, "plan", &[shape(1000)], 0);
         for task_number in 0..1000 {
             let key = TaskKey { query_id: uuid::Uuid::nil(), stage_id: 1, task_number };
@@ -44,4 +44,10 @@ fn the_bytes_of_every_run_count_once() {
     (0..2).for_each(|_| board.job_ended(0, 1, None));
     (1..2000).for_each(|job| board.add_job(job, "later"));
     assert_eq!(board.picture().shuffle_bytes, 14);
+}
+
+#[test]
+fn summaries_fold_white_space() {
+    assert_eq!(summary("SELECT  a -- why\n  FROM t", 80), "SELECT a FROM t");
+    assert_eq!(summary("SELECT aaaaaaaaaa", 10), "SELECT aa…");
 }

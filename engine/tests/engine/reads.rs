@@ -1,4 +1,4 @@
-//! Reads that must not lose rows, in both dialects, on a disk and in an object store.
+//! Reads that must not lose rows, on a disk and in an object store.
 
 use arrow::array::RecordBatch;
 use arrow::util::display::array_value_to_string;
@@ -29,14 +29,6 @@ use object_store::{ObjectMeta, ObjectStoreExt};
 use std::io::Write;
 use std::sync::Arc;
 use tempfile::TempDir;
-
-#[derive(Debug, Clone, Copy, PartialEq)]
-enum Dialect {
-    Default,
-    Spark,
-}
-
-const DIALECTS: [Dialect; 2] = [Dialect::Default, Dialect::Spark];
 
 /// Files in a directory, or in a bucket.
 struct Tables {
@@ -85,13 +77,10 @@ impl Tables {
     }
 
     /// A scan of CSV files with a header.
-    async fn plan(&self, dialect: Dialect, path: &str) -> Result<Arc<dyn ExecutionPlan>> {
+    async fn plan(&self, path: &str) -> Result<Arc<dyn ExecutionPlan>> {
         let root =
             self.bucket.as_ref().map_or(self.directory.path().display().to_string(), |_| "s3://b".to_owned());
         let (path, state) = (format!("{root}/{path}"), self.context.state());
-        if dialect == Dialect::Default {
-            return self.table(&format!("STORED AS CSV LOCATION '{path}'")).await;
-        }
         let run = |_: LogicalPlan| async { Ok(Vec::new()) }.boxed();
         let files = Files {
             session: &Default::default(),
@@ -105,30 +94,12 @@ impl Tables {
         state.create_physical_plan(&scan.map_err(|error| DataFusionError::Plan(error.message))?.plan).await
     }
 
-    async fn table(&self, definition: &str) -> Result<Arc<dyn ExecutionPlan>> {
-        self.context
-            .runtime_env()
-            .cache_manager
-            .get_list_files_cache()
-            .iter()
-            .for_each(|cache| cache.clear());
-        self.context.deregister_table("t")?;
-        self.context.sql(&format!("CREATE EXTERNAL TABLE t {definition}")).await?;
-        self.context.sql("SELECT * FROM t").await?.create_physical_plan().await
-    }
-
     async fn run(&self, plan: Arc<dyn ExecutionPlan>) -> Result<Vec<String>> {
         Ok(rows(&collect(plan, self.context.task_ctx()).await?))
     }
 
-    async fn read(&self, dialect: Dialect, path: &str) -> Result<Vec<String>> {
-        self.run(self.plan(dialect, path).await?).await
-    }
-
-    /// The default dialect's answer about the table `t` over a directory.
-    async fn ask(&self, format: &str, directory: &str, query: &str) -> Result<Vec<String>> {
-        self.table(&format!("{format} LOCATION '{}/{directory}'", self.directory.path().display())).await?;
-        Ok(rows(&self.context.sql(query).await?.collect().await?))
+    async fn read(&self, path: &str) -> Result<Vec<String>> {
+        self.run(self.plan(path).await?).await
     }
 }
 
@@ -192,13 +163,7 @@ async fn all_streams_of_a_compressed_file_are_read() {
                 [format!("a.csv.{ending}"), format!("{ending}.csv")].iter().take(if at < 7 { 2 } else { 1 })
             {
                 tables.put_bytes(name, &file).await;
-                for dialect in DIALECTS {
-                    assert_eq!(
-                        tables.read(dialect, name).await.unwrap(),
-                        ["1", "20", "3"],
-                        "{dialect:?} {name}"
-                    );
-                }
+                assert_eq!(tables.read(name).await.unwrap(), ["1", "20", "3"], "{name}");
             }
         }
     }
@@ -233,38 +198,28 @@ async fn a_damaged_file_is_named_and_not_retried() {
     let whole = compressed("zst", &text).await;
     tables.put_bytes("t/good.csv.zst", &whole).await;
     tables.put_bytes("t/broken.csv.zst", &whole[..whole.len() - 5]).await;
-    for dialect in DIALECTS {
-        let error = tables.read(dialect, "t/").await.unwrap_err();
-        assert!(
-            friendly(&error).contains("broken.csv.zst: its zstd data ends early"),
-            "{dialect:?}: {error}"
-        );
-        assert_eq!(classify(&error).kind(), Kind::Fatal, "{dialect:?}");
-        // As it arrives from another executor.
-        assert!(error.to_string().contains(PERMANENT), "{dialect:?}: {error}");
-        let arrived = DataFusionError::External(friendly(&error).into()).context(PERMANENT);
-        assert_eq!(classify(&arrived).kind(), Kind::Fatal, "{dialect:?}");
-    }
+    let error = tables.read("t/").await.unwrap_err();
+    assert!(friendly(&error).contains("broken.csv.zst: its zstd data ends early"), "{error}");
+    assert_eq!(classify(&error).kind(), Kind::Fatal);
+    // As it arrives from another executor.
+    assert!(error.to_string().contains(PERMANENT), "{error}");
+    let arrived = DataFusionError::External(friendly(&error).into()).context(PERMANENT);
+    assert_eq!(classify(&arrived).kind(), Kind::Fatal);
 }
 
 #[tokio::test]
 async fn a_file_that_has_changed_since_it_was_listed_is_an_error() {
     let tables = Tables::on_disk();
-    for dialect in DIALECTS {
-        for new in ["name\nanna\nbertram\n", "name\n", "name\nANNA\nBOB\n"] {
-            tables.put(&[("a.csv", "name\nanna\nbob\n")]).await;
-            let file = std::fs::File::open(tables.directory.path().join("a.csv")).unwrap();
-            file.set_modified(std::time::UNIX_EPOCH).unwrap();
-            let plan = tables.plan(dialect, "a.csv").await.unwrap();
-            tables.put(&[("a.csv", new)]).await;
-            let error = tables.run(plan).await.unwrap_err();
-            assert!(
-                friendly(&error).contains("/a.csv: the file has changed"),
-                "{dialect:?} {new:?}: {error}"
-            );
-            // Another host may see the listed version.
-            assert_eq!(classify(&error).kind(), Kind::Retryable, "{dialect:?} {new:?}");
-        }
+    for new in ["name\nanna\nbertram\n", "name\n", "name\nANNA\nBOB\n"] {
+        tables.put(&[("a.csv", "name\nanna\nbob\n")]).await;
+        let file = std::fs::File::open(tables.directory.path().join("a.csv")).unwrap();
+        file.set_modified(std::time::UNIX_EPOCH).unwrap();
+        let plan = tables.plan("a.csv").await.unwrap();
+        tables.put(&[("a.csv", new)]).await;
+        let error = tables.run(plan).await.unwrap_err();
+        assert!(friendly(&error).contains("/a.csv: the file has changed"), "{new:?}: {error}");
+        // Another host may see the listed version.
+        assert_eq!(classify(&error).kind(), Kind::Retryable, "{new:?}");
     }
 }
 
@@ -305,12 +260,10 @@ async fn markers_of_directories_are_no_files() {
     let markers = ["t", "t/y=2024", "t/y=2024/m=5", "t/y=2024/m=6", "t/y=2024/old", "t/y=2025"];
     tables.put(&markers.map(|name| (name, ""))).await;
     tables.put(&[("t/y=2024/m=5_$folder$", "folder"), ("t/y=2024/m=5/a.csv", "n\n1\n")]).await;
-    for dialect in DIALECTS {
-        for path in ["t", "t/"] {
-            assert_eq!(tables.read(dialect, path).await.unwrap(), ["1,2024,5"], "{dialect:?} {path}");
-        }
+    for path in ["t", "t/"] {
+        assert_eq!(tables.read(path).await.unwrap(), ["1,2024,5"], "{path}");
     }
-    assert_eq!(tables.read(Dialect::Spark, "t/*/*").await.unwrap(), ["1"]);
+    assert_eq!(tables.read("t/*/*").await.unwrap(), ["1"]);
 }
 
 #[tokio::test]
@@ -320,10 +273,8 @@ async fn no_name_hides_rows() {
         tables
             .put(&[("p/k=/a.csv", "n\n1\n"), ("p/k=a%7Db/a.csv", "n\n2\n"), ("p/k=a}b/a.csv", "n\n3\n")])
             .await;
-        for dialect in DIALECTS {
-            assert_eq!(tables.read(dialect, "d/").await.unwrap(), ["1", "2"], "{dialect:?}");
-            assert_eq!(tables.read(dialect, "p/").await.unwrap(), ["1,", "2,a}b", "3,a}b"], "{dialect:?}");
-        }
+        assert_eq!(tables.read("d/").await.unwrap(), ["1", "2"]);
+        assert_eq!(tables.read("p/").await.unwrap(), ["1,", "2,a}b", "3,a}b"]);
     }
 }
 
@@ -335,9 +286,9 @@ async fn a_file_has_no_visible_name_until_it_is_written() {
     let path = Path::from_absolute_path(tables.directory.path().join("d/b#1")).unwrap();
     let mut upload = store.put_multipart(&path).await.unwrap();
     upload.put_part("n\n2\n".into()).await.unwrap();
-    assert_eq!(tables.read(Dialect::Spark, "d").await.unwrap(), ["1"]);
+    assert_eq!(tables.read("d").await.unwrap(), ["1"]);
     upload.complete().await.unwrap();
-    assert_eq!(tables.read(Dialect::Spark, "d").await.unwrap(), ["1", "2"]);
+    assert_eq!(tables.read("d").await.unwrap(), ["1", "2"]);
     store.delete(&path).await.unwrap();
     assert_eq!(std::fs::read_dir(tables.directory.path().join("d")).unwrap().count(), 1);
 }
@@ -360,16 +311,11 @@ async fn the_log_of_a_stream_says_which_files_count() {
                 ("s/_spark_metadata/10", &log(&["k=c/0.csv"])),
             ])
             .await;
-        for dialect in DIALECTS {
-            assert_eq!(tables.read(dialect, "s/").await.unwrap(), ["0,a b", "1,c"], "{dialect:?}");
-        }
+        assert_eq!(tables.read("s/").await.unwrap(), ["0,a b", "1,c"]);
         tables.put(&[("s/_spark_metadata/12", &log(&["k=c/gone.csv"]))]).await;
-        assert!(friendly(&tables.read(Dialect::Spark, "s").await.unwrap_err()).contains("lacks batch 11"));
+        assert!(friendly(&tables.read("s").await.unwrap_err()).contains("lacks batch 11"));
         tables.put(&[("s/_spark_metadata/11", &log(&[]))]).await;
-        assert!(
-            friendly(&tables.read(Dialect::Spark, "s").await.unwrap_err())
-                .contains("gone.csv, which is missing")
-        );
+        assert!(friendly(&tables.read("s").await.unwrap_err()).contains("gone.csv, which is missing"));
     }
 }
 
@@ -385,57 +331,9 @@ async fn tables_of_lake_formats_are_refused_by_name() {
         tables
             .put(&[(&format!("{format}/k=1/{metadata}"), "{}"), (&format!("{format}/k=1/{data}"), "n\n1\n")])
             .await;
-        for dialect in DIALECTS {
-            let error = friendly(&tables.read(dialect, &format!("{format}/k=1")).await.unwrap_err());
-            assert!(error.contains(&format!("is a table of {format}")), "{dialect:?}: {error}");
-        }
+        let error = friendly(&tables.read(&format!("{format}/k=1")).await.unwrap_err());
+        assert!(error.contains(&format!("is a table of {format}")), "{error}");
     }
-    for dialect in DIALECTS {
-        assert!(
-            friendly(&tables.read(dialect, "Delta/").await.unwrap_err()).contains("k=1 is a table of Delta")
-        );
-        assert_eq!(tables.read(dialect, "Delta/k=1/*.csv").await.unwrap(), ["1"]);
-    }
-}
-
-#[tokio::test]
-async fn a_name_that_repeats_in_a_header_is_numbered() {
-    let tables = Tables::on_disk();
-    tables
-        .put(&[
-            ("d/1.csv", "a,a,A,a_2,,\n1,2,3,4,5,6\n"),
-            ("e/1.csv", "Id,n\n1,2\n"),
-            ("e/2.csv", "N,id\n4,3\n"),
-        ])
-        .await;
-    let query = "SELECT a, a_3, \"A\", a_2, column_5, column_6 FROM t";
-    assert_eq!(tables.ask("STORED AS CSV", "d/", query).await.unwrap(), ["1,2,3,4,5,6"]);
-    assert_eq!(tables.ask("STORED AS CSV", "e/", "SELECT * FROM t").await.unwrap(), ["1,2", "3,4"]);
-}
-
-#[tokio::test]
-async fn types_are_wide_enough_for_later_rows_and_files() {
-    let tables = Tables::on_disk();
-    let (csv, late) = (
-        "1,2024-01-01,2024-01-01 10:00:00\n".repeat(12_000),
-        "1.5,2024-01-02 10:00:00,2024-01-02 10:00:00.25\n",
-    );
-    tables.put(&[("one/1.csv", &format!("n,d,t\n{csv}{late}"))]).await;
-    tables.put(&[("two/1.csv", &format!("n,d,t\n{csv}")), ("two/2.csv", &format!("n,d,t\n{late}"))]).await;
-    for directory in ["one/", "two/"] {
-        let found =
-            tables.ask("STORED AS CSV", directory, "SELECT sum(n), max(d), max(t) FROM t").await.unwrap();
-        assert_eq!(found, ["12001.5,2024-01-02T10:00:00,2024-01-02T10:00:00.250"], "{directory}");
-    }
-    let (json, late) =
-        ("{\"n\":1,\"l\":[{\"x\":1}]}\n".repeat(1200), "{\"n\":1.5,\"l\":[{\"x\":0.5}],\"new\":2}\n");
-    tables.put(&[("j1/1.json", &format!("{json}{late}")), ("j2/1.json", &json), ("j2/2.json", late)]).await;
-    for directory in ["j1/", "j2/"] {
-        let found =
-            tables.ask("STORED AS JSON", directory, "SELECT sum(n), min(l[1]['x']), max(new) FROM t").await;
-        assert_eq!(found.unwrap(), ["1201.5,0.5,2"], "{directory}");
-    }
-    let error =
-        friendly(&tables.ask("(n BIGINT) STORED AS JSON", "j1/", "SELECT sum(n) FROM t").await.unwrap_err());
-    assert!(error.contains("1.json:1201") && error.contains("declare the column as DOUBLE"), "{error}");
+    assert!(friendly(&tables.read("Delta/").await.unwrap_err()).contains("k=1 is a table of Delta"));
+    assert_eq!(tables.read("Delta/k=1/*.csv").await.unwrap(), ["1"]);
 }

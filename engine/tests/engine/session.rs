@@ -1,5 +1,4 @@
 use datafusion::config::ConfigOptions;
-use datafusion::prelude::SessionContext;
 use firesteel_engine::session::config;
 use firesteel_engine::session::option_header::{apply, encode};
 use firesteel_engine::settings::{Rule, Settings, StatementSettings, is_on};
@@ -28,17 +27,18 @@ fn a_rule_that_is_switched_off_is_off_in_tasks_too() {
     assert_eq!([Rule::FastJoins, Rule::FastSort].map(|rule| is_on(rule, &received)), [false, true]);
 }
 
-/// `SET` reaches the statements that follow, and says of all other settings where they belong.
-#[tokio::test]
-async fn the_pool_of_statements_can_be_set_in_sql() {
-    let ctx = SessionContext::new_with_config(config(&Settings::default(), 2).unwrap());
-    let pool = || {
-        let config = ctx.copied_config();
-        config.options().extensions.get::<StatementSettings>().unwrap().scheduler_pool.clone()
+/// An option reaches the statements that follow, and says of all other settings where they belong.
+#[test]
+fn the_pool_of_statements_is_an_option_of_the_session() {
+    let mut config = config(&Settings::default(), 2).unwrap();
+    let options = config.options_mut();
+    let pool = |options: &ConfigOptions| {
+        options.extensions.get::<StatementSettings>().unwrap().scheduler_pool.clone()
     };
-    assert_eq!(pool(), "default");
-    ctx.sql("SET firesteel.scheduler.pool = 'Reports'").await.unwrap();
-    assert_eq!(pool(), "Reports");
-    let error = ctx.sql("SET firesteel.execution.mode = 'staged'").await.unwrap_err().to_string();
+    assert_eq!(pool(options), "default");
+
+    options.set("firesteel.scheduler.pool", "Reports").unwrap();
+    assert_eq!(pool(options), "Reports");
+    let error = options.set("firesteel.execution.mode", "staged").unwrap_err().to_string();
     assert!(error.contains("--conf firesteel.execution.mode=staged"), "{error}");
 }

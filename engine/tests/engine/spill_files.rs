@@ -1,5 +1,6 @@
 //! What comes back from a temporary file is what was written, or an error that a retry may mend.
 
+use crate::sql::Sql;
 use datafusion::execution::runtime_env::RuntimeEnvBuilder;
 use datafusion::physical_plan::execute_stream;
 use datafusion::prelude::{SessionConfig, SessionContext};
@@ -67,8 +68,8 @@ fn flip_a_late_bit_of_each_spill(scratch: &Path) -> usize {
 
 #[tokio::test]
 async fn a_damaged_spill_fails_its_task_for_another_attempt() {
-    const SORT: &str = "SELECT value FROM range(1500000) ORDER BY value * 7919 % 1000003";
-    const WINDOW: &str = "SELECT value, count(*) OVER () FROM range(1500000)";
+    const SORT: &str = "SELECT id FROM range(1500000) ORDER BY id * 7919 % 1000003";
+    const WINDOW: &str = "SELECT id, count(*) OVER () FROM range(1500000)";
     for (query, has_our_operators) in [(SORT, false), (SORT, true), (WINDOW, true)] {
         let scratch = tempfile::tempdir().unwrap();
         let disk = disk_manager(scratch.path(), u64::MAX).unwrap();
@@ -76,8 +77,8 @@ async fn a_damaged_spill_fails_its_task_for_another_attempt() {
             RuntimeEnvBuilder::new().with_memory_limit(8 << 20, 1.0).with_disk_manager_builder(disk);
         let config =
             SessionConfig::new().with_target_partitions(1).with_sort_spill_reservation_bytes(2 << 20);
-        let context = SessionContext::new_with_config_rt(config, runtime.build_arc().unwrap());
-        let plan = context.sql(query).await.unwrap().create_physical_plan().await.unwrap();
+        let context = Sql::of(SessionContext::new_with_config_rt(config, runtime.build_arc().unwrap()));
+        let plan = context.plan(query).await;
         let plan = if has_our_operators { with_bounded_memory(plan).unwrap() } else { plan };
 
         let mut batches = execute_stream(plan, context.task_ctx()).unwrap();

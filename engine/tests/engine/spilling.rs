@@ -1,15 +1,22 @@
 //! Operators with little memory give the rows that DataFusion's give with plenty.
 
-use crate::tuned::{context, sorted_rows};
-use arrow::array::{AsArray, RecordBatch};
+use crate::sql::{Sql, join};
+use crate::tuned::{broadcast_up_to, context, over, sorted_rows};
+use arrow::array::{AsArray, Int64Array, RecordBatch};
 use arrow::compute::concat_batches;
 use arrow::datatypes::Int64Type;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::{MemoryPool, MemoryReservation};
 use datafusion::execution::runtime_env::RuntimeEnvBuilder;
+use datafusion::functions_aggregate::expr_fn::array_agg;
+use datafusion::functions_aggregate::median::median_udaf;
+use datafusion::logical_expr::WindowFrameBound::{Following, Preceding};
+use datafusion::logical_expr::expr::WindowFunction;
+use datafusion::logical_expr::{Expr, ExprFunctionExt, WindowFrame, WindowFrameUnits, col};
 use datafusion::physical_plan::{ExecutionPlan, collect};
 use datafusion::prelude::SessionContext;
+use datafusion::scalar::ScalarValue;
 use firesteel_engine::memory::ThresholdPool;
 use firesteel_engine::tasks::classify;
 use firesteel_operators::batches::{BATCH_BYTES, used_bytes};
@@ -58,7 +65,7 @@ struct Outcome {
     has_spilled: bool,
 }
 
-async fn bounded(context: &SessionContext, query: &str, memory: usize, disk: u64) -> Result<Outcome> {
+async fn bounded(context: &Sql, query: &str, memory: usize, disk: u64) -> Result<Outcome> {
     let plan = context.sql(query).await?.create_physical_plan().await?.transform_up(|node| {
         Ok(match node.downcast_ref().filter(|join| SpillingJoinExec::suits_words(join)) {
             Some(join) => {
@@ -79,12 +86,8 @@ async fn bounded(context: &SessionContext, query: &str, memory: usize, disk: u64
     })
 }
 
-async fn plain(context: &SessionContext, query: &str) -> Vec<RecordBatch> {
-    context.sql(query).await.unwrap().collect().await.unwrap()
-}
-
-async fn assert_same_rows(context: &SessionContext, query: &str) {
-    let expected = sorted_rows(&plain(context, query).await);
+async fn assert_same_rows(context: &Sql, query: &str) {
+    let expected = sorted_rows(&context.batches(query).await);
     for memory in [usize::MAX, 4000] {
         let found = bounded(context, query, memory, u64::MAX).await.expect(query);
         assert!(sorted_rows(&found.rows) == expected, "{memory} bytes: {query}");
@@ -92,18 +95,24 @@ async fn assert_same_rows(context: &SessionContext, query: &str) {
     }
 }
 
-async fn as_written(is_broadcast: bool) -> SessionContext {
-    let context = context();
-    plain(&context, "SET datafusion.optimizer.join_reordering = false").await;
-    for unit in ["", "_rows"] {
-        let most = usize::from(is_broadcast) << 30;
-        plain(
-            &context,
-            &format!("SET datafusion.optimizer.hash_join_single_partition_threshold{unit} = {most}"),
-        )
-        .await;
-    }
+async fn as_written(is_broadcast: bool) -> Sql {
+    let context = context().await;
+    context.set("optimizer.join_reordering", false);
+    broadcast_up_to(&context, usize::from(is_broadcast) << 30);
     context
+}
+
+/// The table `t` in one partition, with batches of so many rows.
+async fn in_one_partition(batch_size: usize) -> Sql {
+    let context = context().await;
+    context.set("execution.batch_size", batch_size);
+    context.set("execution.target_partitions", 1);
+    context
+}
+
+fn with_pool(context: &Sql, bytes: usize) -> Sql {
+    let runtime = RuntimeEnvBuilder::new().with_memory_pool(Arc::new(ThresholdPool::new(bytes)));
+    context.with(SessionContext::new_with_config_rt(context.copied_config(), runtime.build_arc().unwrap()))
 }
 
 /// A hot key, NULLs, and keys that only one side has.
@@ -119,9 +128,10 @@ async fn hash_joins_of_every_type_spill() {
             for on in [
                 "b.k = p.k",
                 "b.k = p.k AND b.many < p.many",
-                "(b.k IS NOT DISTINCT FROM p.k) AND b.many / 50 = p.many",
+                "(b.k IS NOT DISTINCT FROM p.k) AND b.many div 50 = p.many",
             ] {
-                assert_same_rows(&context, &format!("{SIDES} SELECT * FROM b {kind} JOIN p ON {on}")).await;
+                let query = format!("{SIDES} SELECT * FROM {} ON {on}", join("b", kind, "p"));
+                assert_same_rows(&context, &query).await;
             }
         }
         for rest in [
@@ -141,12 +151,11 @@ async fn hash_joins_of_every_type_spill() {
 async fn a_spilled_join_keeps_the_order_of_its_probe_side() {
     let context = as_written(true).await;
     for kind in ["", "RIGHT", "RIGHT SEMI"] {
-        let sorted = "(SELECT * FROM p ORDER BY scattered LIMIT 1500) p";
-        let query =
-            format!("{SIDES} SELECT p.many FROM b {kind} JOIN {sorted} ON b.k = p.k ORDER BY scattered");
+        let sides = join("b", kind, "(SELECT * FROM p ORDER BY scattered LIMIT 1500) p");
+        let query = format!("{SIDES} SELECT p.many FROM {sides} ON b.k = p.k ORDER BY scattered");
         let found = bounded(&context, &query, 4000, u64::MAX).await.unwrap();
 
-        let [rows, expected] = [found.rows, plain(&context, &query).await]
+        let [rows, expected] = [found.rows, context.batches(&query).await]
             .map(|all| concat_batches(all[0].schema_ref(), &all).unwrap());
         assert!(found.has_spilled && rows == expected, "{query}");
     }
@@ -158,14 +167,14 @@ async fn one_partition_spills_beside_one_that_filters_the_scan() {
     let context = as_written(false).await;
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("t.parquet").display().to_string();
-    plain(&context, &format!("COPY t TO '{file}'")).await;
-    plain(&context, &format!("CREATE EXTERNAL TABLE f STORED AS PARQUET LOCATION '{file}'")).await;
-    plain(&context, "SET datafusion.execution.parquet.pushdown_filters = true").await;
+    context.sql("FROM t").await.unwrap().write_parquet(&file, Default::default(), None).await.unwrap();
+    context.set("execution.parquet.pushdown_filters", true);
+    context.create_view("f", context.read_parquet(&file, Default::default()).await.unwrap()).await;
 
     let built = "(SELECT least(sorted, 9) AS k, many FROM t) b";
     let query = format!("SELECT k, f.many FROM {built} JOIN f ON k = f.sorted AND b.many < f.many");
     let found = bounded(&context, &query, 40_000, u64::MAX).await.unwrap();
-    assert!(found.has_spilled && sorted_rows(&found.rows) == sorted_rows(&plain(&context, &query).await));
+    assert!(found.has_spilled && sorted_rows(&found.rows) == sorted_rows(&context.batches(&query).await));
 }
 
 #[tokio::test]
@@ -178,8 +187,10 @@ async fn range_joins_have_the_rows_of_a_nested_loop() {
             "CAST(b.k - 7 AS DOUBLE) BETWEEN p.k * -1e0 AND p.k * -1e0",
             "'abcde' || p.many >= 'abcde' || b.many AND 'abcde' || p.many < 'abcde' || b.many || '1'",
         ] {
-            let sides = format!(
-                "(SELECT * FROM b WHERE many % 6 = 0) b {kind} JOIN (SELECT * FROM p WHERE many % 5 = 0) p"
+            let sides = join(
+                "(SELECT * FROM b WHERE many % 6 = 0) b",
+                kind,
+                "(SELECT * FROM p WHERE many % 5 = 0) p",
             );
             assert_same_rows(&context, &format!("{SIDES} SELECT * FROM {sides} ON {on}")).await;
         }
@@ -188,17 +199,17 @@ async fn range_joins_have_the_rows_of_a_nested_loop() {
 
 #[tokio::test]
 async fn windows_spill_large_partitions() {
-    let context = context();
+    let context = context().await;
     let totals = ["count(text)", "sum(few)", "max(text)", "avg(many)"];
     let values = ["first_value(few)", "last_value(nullif(few, 1)) IGNORE NULLS", "nth_value(text, 300)"];
     let ranks = ["percent_rank()", "cume_dist()", "rank()", "bit_xor(many)"];
     let unique = "ORDER BY scattered, sorted";
 
-    for partitions in ["", "PARTITION BY CASE WHEN many < 300 THEN few / 2 * 350 ELSE many END"] {
+    for partitions in ["", "PARTITION BY CASE WHEN many < 300 THEN few div 2 * 350 ELSE many END"] {
         for (order, others) in [
             (String::new(), &["median(many)"][..]),
             ("ORDER BY few".to_owned(), &ranks),
-            ("ORDER BY sorted / 125 DESC".to_owned(), &ranks),
+            ("ORDER BY sorted div 125 DESC".to_owned(), &ranks),
             ("ORDER BY many RANGE BETWEEN 2 PRECEDING AND UNBOUNDED FOLLOWING".to_owned(), &[]),
             (
                 "ORDER BY nullif(many, 5) DESC NULLS LAST RANGE BETWEEN 90 PRECEDING AND 2 FOLLOWING"
@@ -223,29 +234,18 @@ async fn windows_spill_large_partitions() {
             (format!("{unique} ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING"), &values),
             (format!("{unique} ROWS BETWEEN 2 FOLLOWING AND UNBOUNDED FOLLOWING"), &["bit_xor(many)"]),
         ] {
-            let calls: String = totals
-                .iter()
-                .chain(others)
-                .enumerate()
-                .map(|(at, call)| format!(", {call} OVER w AS c{at}"))
-                .collect();
-            let rows = "(SELECT * FROM t WHERE sorted % 2 = 0)";
-            assert_same_rows(
-                &context,
-                &format!("SELECT scattered{calls} FROM {rows} WINDOW w AS ({partitions} {order})"),
-            )
-            .await;
+            let calls = over(totals.iter().chain(others), &format!("{partitions} {order}"));
+            assert_same_rows(&context, &format!("SELECT scattered{calls} FROM t WHERE sorted % 2 = 0")).await;
         }
     }
 }
 
 #[tokio::test]
 async fn the_frame_of_a_null_key_has_all_of_its_peers() {
-    let context = context();
+    let context = context().await;
     for (key_type, nulls) in [("BIGINT", 600), ("BIGINT", 3000), ("DOUBLE", 600), ("DOUBLE", 3000)] {
-        let keys = format!(
-            "SELECT CAST(CASE WHEN value < 9 THEN value END AS {key_type}) AS k FROM range(9 + {nulls})"
-        );
+        let keys =
+            format!("SELECT CAST(CASE WHEN id < 9 THEN id END AS {key_type}) AS k FROM range(9 + {nulls})");
         let counts = format!(
             "SELECT k, count(*) OVER (ORDER BY k RANGE BETWEEN 9 PRECEDING AND 2 PRECEDING) AS n FROM ({keys})"
         );
@@ -254,7 +254,7 @@ async fn the_frame_of_a_null_key_has_all_of_its_peers() {
         let found = bounded(&context, &query, usize::MAX, u64::MAX).await.unwrap().rows;
         assert_eq!(
             sorted_rows(&found),
-            sorted_rows(&plain(&context, &format!("SELECT {nulls}")).await),
+            sorted_rows(&context.batches(&format!("SELECT {nulls}L")).await),
             "{query}"
         );
     }
@@ -262,15 +262,13 @@ async fn the_frame_of_a_null_key_has_all_of_its_peers() {
 
 #[tokio::test]
 async fn batches_of_large_rows_are_bounded_by_bytes() {
-    let context = SessionContext::new_with_config(
-        context().copied_config().with_batch_size(8192).with_target_partitions(1),
-    );
-    let documents = "WITH d AS (SELECT value AS k, repeat('x', 10000 + value % 2) AS body FROM range(2000))";
+    let context = in_one_partition(8192).await;
+    let documents = "WITH d AS (SELECT id AS k, repeat('x', 10000 + id % 2) AS body FROM range(2000))";
     for (rest, count) in [
         ("* FROM d", 2000),
         ("* FROM (SELECT * FROM d LIMIT 1999) WHERE k % 9 > 0", 1776),
-        ("body, unnest(range(20)) FROM d WHERE k < 100", 2000),
-        ("body FROM (SELECT * FROM d LIMIT 2) JOIN range(2000) ON k = value % 2", 2000),
+        ("body, explode(sequence(1L, 20)) FROM d WHERE k < 100", 2000),
+        ("body FROM (SELECT * FROM d LIMIT 2) JOIN range(2000) ON k = id % 2", 2000),
     ] {
         let found = bounded(&context, &format!("{documents} SELECT {rest}"), usize::MAX, u64::MAX)
             .await
@@ -283,7 +281,8 @@ async fn batches_of_large_rows_are_bounded_by_bytes() {
 
 #[tokio::test]
 async fn the_limit_of_the_spill_disk_fails_once_and_names_its_setting() {
-    let error = bounded(&context(), "SELECT *, sum(many) OVER () FROM t", 0, 20_000).await.err().unwrap();
+    let error =
+        bounded(&context().await, "SELECT *, sum(many) OVER () FROM t", 0, 20_000).await.err().unwrap();
     let failure = classify(&error);
     assert_eq!(failure.kind(), Kind::Fatal);
     assert!(
@@ -295,29 +294,38 @@ async fn the_limit_of_the_spill_disk_fails_once_and_names_its_setting() {
 
 #[tokio::test]
 async fn a_batch_of_small_computed_rows_stays_whole() {
-    let context = SessionContext::new();
-    let query = "SELECT 'a' || value FROM range(2000)";
+    let context = Sql::of(SessionContext::new());
+    let numbers = RecordBatch::try_from_iter([("id", Arc::new(Int64Array::from_iter_values(0..2000)) as _)]);
+    context.create_view("numbers", context.read_batch(numbers.unwrap()).unwrap()).await;
+
+    let query = "SELECT 'a' || id FROM numbers";
     let found = bounded(&context, query, usize::MAX, u64::MAX).await.unwrap().rows;
     assert_eq!(found.len(), 1);
-    assert_eq!(found, plain(&context, query).await);
+    assert_eq!(found, context.batches(query).await);
 }
 
 #[tokio::test]
 async fn what_has_to_fit_fails_once_with_its_size() {
-    let context = context();
-    let runtime = RuntimeEnvBuilder::new().with_memory_pool(Arc::new(ThresholdPool::new(1 << 20)));
-    let context = SessionContext::new_with_config_rt(context.copied_config(), runtime.build_arc().unwrap());
+    let context = with_pool(&in_one_partition(250).await, 1 << 20);
 
-    for (call, what) in [
-        ("array_agg(value)", "one group"),
-        ("median(value) OVER ()", "a window partition"),
-        ("median(value) OVER (ROWS BETWEEN 1 PRECEDING AND 2000000 FOLLOWING)", "a window partition"),
-    ] {
-        let query = context.sql(&format!("SELECT {call} FROM range(1200000)")).await.unwrap();
+    let numbers = context.sql("FROM range(0, 1200000, 1, 1)").await.unwrap();
+    let [whole, sliding] = [ScalarValue::UInt64(None), 2_000_000u64.into()].map(|following| {
+        let preceding = if following.is_null() { following.clone() } else { 1u64.into() };
+        let frame =
+            WindowFrame::new_bounds(WindowFrameUnits::Rows, Preceding(preceding), Following(following));
+        let call = Expr::from(WindowFunction::new(median_udaf(), vec![col("id")])).window_frame(frame);
+        numbers.clone().window(vec![call.build().unwrap()])
+    });
+    let group = numbers.aggregate(Vec::new(), vec![array_agg(col("id"))]);
+
+    for (query, what) in
+        [(group, "one group"), (whole, "a window partition"), (sliding, "a window partition")]
+    {
+        let query = query.unwrap();
         let plan = with_bounded_memory(query.create_physical_plan().await.unwrap()).unwrap();
         let failure = classify(&collect(plan, context.task_ctx()).await.unwrap_err());
 
-        assert_eq!(failure.kind(), Kind::Fatal, "{}", failure.message);
+        assert_eq!(failure.kind(), Kind::Fatal, "{what}: {}", failure.message);
         assert!(
             [what, "it needs", "--executor-memory"].iter().all(|words| failure.message.contains(words)),
             "{}",
@@ -329,14 +337,15 @@ async fn what_has_to_fit_fails_once_with_its_size() {
 #[tokio::test]
 async fn a_semi_join_of_hot_keys_stops_at_the_first_match() {
     // All pairs would be 10^10.
-    let hot = "(SELECT value / 100000 AS k, value * 7919 % 100000 AS x FROM range(100000))";
+    let hot = "(SELECT id div 100000 AS k, id * 7919 % 100000 AS x FROM range(100000))";
     for is_broadcast in [false, true] {
         let context = as_written(is_broadcast).await;
         for (kind, count) in
             [("LEFT SEMI", 99_999), ("RIGHT SEMI", 99_999), ("LEFT ANTI", 1), ("RIGHT ANTI", 1)]
         {
+            let sides = join(&format!("{hot} b"), kind, &format!("{hot} p"));
             let keys = "b.k = p.k AND (b.x < 0) = (p.x < 0)";
-            let query = format!("SELECT * FROM {hot} b {kind} JOIN {hot} p ON {keys} AND b.x < p.x");
+            let query = format!("SELECT * FROM {sides} ON {keys} AND b.x < p.x");
             let found = bounded(&context, &query, usize::MAX, u64::MAX).await.unwrap().rows;
             assert_eq!(found.iter().map(RecordBatch::num_rows).sum::<usize>(), count, "{query}");
         }
@@ -346,15 +355,15 @@ async fn a_semi_join_of_hot_keys_stops_at_the_first_match() {
 #[tokio::test]
 async fn one_long_list_is_repeated_in_small_batches() {
     let context = as_written(true).await;
-    plain(&context, "SET datafusion.execution.batch_size = 8192").await;
-    let lists = "WITH l AS (SELECT value AS k, array_repeat(value, CASE WHEN value = 700 THEN 3000 ELSE 0 END) AS list FROM range(900))";
+    context.set("execution.batch_size", 8192);
+    let lists = "WITH l AS (SELECT id AS k, array_repeat(id, CASE WHEN id = 700 THEN 3000 ELSE 0 END) AS list FROM range(900))";
     for rest in [
-        "list, unnest(list) FROM l",
-        "list FROM l JOIN range(3000) ON k = 700 + value / 3000",
-        "list FROM range(3000) JOIN l ON k = 700 + value / 3000",
-        "list, value FROM l CROSS JOIN range(3000) WHERE k = 700",
-        "array_agg(value) OVER () FROM range(3000)",
-        "array_agg(value) OVER (ORDER BY value ROWS UNBOUNDED PRECEDING) FROM range(3000)",
+        "list, explode(list) FROM l",
+        "list FROM l JOIN range(3000) ON k = 700 + id div 3000",
+        "list FROM range(3000) JOIN l ON k = 700 + id div 3000",
+        "list, id FROM l CROSS JOIN range(3000) WHERE k = 700",
+        "array_agg(id) OVER () FROM range(3000)",
+        "array_agg(id) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) FROM range(3000)",
     ] {
         let found =
             bounded(&context, &format!("{lists} SELECT {rest}"), usize::MAX, u64::MAX).await.unwrap().rows;
@@ -365,13 +374,11 @@ async fn one_long_list_is_repeated_in_small_batches() {
 
 #[tokio::test]
 async fn a_top_k_of_large_rows_spills() {
-    let runtime = RuntimeEnvBuilder::new().with_memory_pool(Arc::new(ThresholdPool::new(16 << 20)));
-    let config = context().copied_config().with_target_partitions(1);
-    let context = SessionContext::new_with_config_rt(config, runtime.build_arc().unwrap());
+    let context = with_pool(&in_one_partition(250).await, 16 << 20);
     let query =
-        "SELECT value * 7 % 4000 AS k, repeat('x', 10000 + value % 2) FROM range(4000) ORDER BY k LIMIT 2500";
+        "SELECT id * 7 % 4000 AS k, repeat('x', 10000 + id % 2) FROM range(4000) ORDER BY k LIMIT 2500";
 
-    let plan = context.sql(query).await.unwrap().create_physical_plan().await.unwrap();
+    let plan = context.plan(query).await;
     let found = collect(with_bounded_memory(plan).unwrap(), context.task_ctx()).await.unwrap();
     let keys = found.iter().flat_map(|batch| batch.column(0).as_primitive::<Int64Type>().values().to_vec());
     assert!(keys.eq(0..2500));
@@ -379,18 +386,16 @@ async fn a_top_k_of_large_rows_spills() {
 
 #[tokio::test]
 async fn a_large_partition_gives_no_slivers_of_batches() {
-    let context = SessionContext::new_with_config(
-        context().copied_config().with_batch_size(100).with_target_partitions(1),
-    );
-    let query = "SELECT value, sum(value) OVER (ORDER BY value) FROM range(3000)";
+    let context = in_one_partition(100).await;
+    let query = "SELECT id, sum(id) OVER (ORDER BY id) FROM range(3000)";
     let found = bounded(&context, query, usize::MAX, u64::MAX).await.unwrap().rows;
     assert_eq!(Vec::from_iter(found.iter().map(RecordBatch::num_rows)), [100; 30]);
 }
 
 #[tokio::test]
 async fn an_anti_join_with_an_empty_build_side_keeps_all_rows() {
-    let query =
-        "SELECT * FROM (SELECT * FROM t WHERE many % 2 = 2) b RIGHT ANTI JOIN range(9) ON b.many = value";
+    let sides = join("(SELECT * FROM t WHERE many % 2 = 2) b", "RIGHT ANTI", "range(9)");
+    let query = &format!("SELECT * FROM {sides} ON b.many = id");
     let found = bounded(&as_written(false).await, query, usize::MAX, u64::MAX).await.unwrap().rows;
     assert_eq!(found.iter().map(RecordBatch::num_rows).sum::<usize>(), 9);
 }

@@ -2,19 +2,22 @@
 
 use crate::parquet::chance;
 use crate::spilling::Limit;
+use crate::sql::Sql;
 use arrow::array::{ArrayRef, Decimal128Array, Int32Array, Int64Array, RecordBatch, StringViewArray};
 use arrow::compute::concat_batches;
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::datasource::MemTable;
 use datafusion::execution::runtime_env::RuntimeEnvBuilder;
-use datafusion::logical_expr::Operator;
+use datafusion::functions_aggregate::count::count_all;
+use datafusion::functions_aggregate::expr_fn::{avg, max};
+use datafusion::logical_expr::{self as logical, JoinType, Operator};
 use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_expr::expressions::{BinaryExpr, cast, col, lit};
 use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::{ExecutionPlan, collect};
-use datafusion::prelude::{SessionConfig, SessionContext};
+use datafusion::prelude::{DataFrame, ParquetReadOptions, SessionConfig, SessionContext};
 use datafusion::scalar::ScalarValue;
 use firesteel_engine::memory::ThresholdPool;
 use firesteel_tuned::aggregate::WordAggregateExec;
@@ -26,7 +29,7 @@ use std::sync::Arc;
 
 const ROWS: usize = 6000;
 
-pub fn context() -> SessionContext {
+pub async fn context() -> Sql {
     let mut next = chance(5);
     let mut numbers = |value: &mut dyn FnMut(usize, u64) -> Option<i64>| -> ArrayRef {
         Arc::new((0..ROWS).map(|row| value(row, next(1 << 30))).collect::<Int64Array>())
@@ -46,18 +49,17 @@ pub fn context() -> SessionContext {
     let table = table.unwrap();
     let batches: Vec<_> = (0..ROWS).step_by(250).map(|first| table.slice(first, 250)).collect();
     let config = SessionConfig::new().with_target_partitions(2).with_batch_size(250);
-    let context = SessionContext::new_with_config(
-        config.set_usize("datafusion.execution.skip_partial_aggregation_probe_rows_threshold", 1500),
-    );
-    context
-        .register_table("t", Arc::new(MemTable::try_new(table.schema(), vec![batches, Vec::new()]).unwrap()))
-        .unwrap();
+    let context = Sql::of(SessionContext::new_with_config(config));
+    context.set("execution.skip_partial_aggregation_probe_rows_threshold", 1500);
+
+    let table = MemTable::try_new(table.schema(), vec![batches, Vec::new()]).unwrap();
+    context.create_view("t", context.read_table(Arc::new(table)).unwrap()).await;
     context
 }
 
 /// The plan with our operators, and the partial one.
-async fn replaced(context: &SessionContext, query: &str) -> [Arc<dyn ExecutionPlan>; 2] {
-    let (plan, mut ours) = (context.sql(query).await.unwrap().create_physical_plan().await.unwrap(), None);
+fn replaced(plan: Arc<dyn ExecutionPlan>) -> [Arc<dyn ExecutionPlan>; 2] {
+    let mut ours = None;
     let plan = plan.transform_up(|node| {
         match node.downcast_ref::<AggregateExec>().filter(|it| WordAggregateExec::can_replace(it)) {
             Some(aggregate) => {
@@ -73,7 +75,7 @@ async fn replaced(context: &SessionContext, query: &str) -> [Arc<dyn ExecutionPl
 
 #[tokio::test]
 async fn groups_are_the_same_whatever_the_effort() {
-    let context = context();
+    let context = context().await;
     for (keys, rows_out) in [
         ("few", 5..12),
         ("many", 400..401),
@@ -88,10 +90,10 @@ async fn groups_are_the_same_whatever_the_effort() {
         let all =
             "count(*), sum(CAST(many AS DECIMAL(9, 2)) * 3), min(text), avg(few) FILTER (WHERE many > 9)";
         let query = format!("SELECT {keys}, {all} FROM t GROUP BY {keys} ORDER BY {keys}");
-        let [plan, ours] = replaced(&context, &query).await;
+        let [plan, ours] = replaced(context.plan(&query).await);
         let schema = plan.schema();
         let found = concat_batches(&schema, &collect(plan, context.task_ctx()).await.unwrap()).unwrap();
-        let expected = context.sql(&query).await.unwrap().collect().await.unwrap();
+        let expected = context.batches(&query).await;
         assert_eq!(found, concat_batches(&schema, &expected).unwrap(), "{keys}");
         let rows = ours.metrics().unwrap().output_rows().unwrap();
         assert!(rows_out.contains(&rows), "{keys}: {rows}");
@@ -101,10 +103,10 @@ async fn groups_are_the_same_whatever_the_effort() {
 #[tokio::test]
 async fn a_key_that_a_filter_has_made_constant_is_a_key_like_others() {
     let query = "SELECT few, many, count(*) FROM t WHERE few = 1 GROUP BY few, many";
-    let context = context();
-    let [plan, _] = replaced(&context, query).await;
+    let context = context().await;
+    let [plan, _] = replaced(context.plan(query).await);
     let found = collect(plan, context.task_ctx()).await.unwrap();
-    assert!(sorted_rows(&found) == sorted_rows(&context.sql(query).await.unwrap().collect().await.unwrap()));
+    assert!(sorted_rows(&found) == sorted_rows(&context.batches(query).await));
 }
 
 /// Dense and sparse numbers, the ends of their range, keys that share a word, and texts that outgrow their words.
@@ -117,29 +119,30 @@ const KEYS: [&str; 18] = [
     "sorted * sorted * sorted",
     "CASE WHEN sorted < 700 THEN -1 - many ELSE many * few END",
     "CAST(few AS TINYINT); CAST(-many AS INT); CAST(nullif(sorted % 7, 2) AS SMALLINT)",
-    "CAST(many * few AS DECIMAL(38, 20)); text",
-    "arrow_cast(repeat('\0', sorted / 40) || many, 'Utf8')",
-    "arrow_cast(repeat('é', sorted / 80) || (many * few), 'Utf8View')",
-    "arrow_cast(repeat('x', sorted / 20) || many, 'Utf8View')",
-    "arrow_cast(left(text, many % 17), 'Utf8'); sorted",
-    "text; many || text; sorted; few; many",
-    "arrow_cast(repeat('digest', 11) || sorted, 'Utf8')",
-    "repeat('x', sorted / 10) || nullif(many, CASE WHEN sorted > 900 THEN 7 END); text",
-    "arrow_cast(repeat('a', 50 + many % 3), 'Utf8'); left('aab', many % 4); CAST(few AS TINYINT); many > 9; sorted",
+    "CAST(many * few AS DECIMAL(38, 20)); view text",
+    "repeat('\0', sorted div 40) || many",
+    "view repeat('é', sorted div 80) || (many * few)",
+    "view repeat('x', sorted div 20) || many",
+    "left(text, many % 17); sorted",
+    "view text; view many || text; sorted; few; many",
+    "repeat('digest', 11) || sorted",
+    "repeat('x', sorted div 10) || nullif(many, CASE WHEN sorted > 900 THEN 7 END); view text",
+    "repeat('a', 50 + many % 3); left('aab', many % 4); CAST(few AS TINYINT); many > 9; sorted",
     "few > 0; sorted",
 ];
 
-/// The table with these keys as `k0`, `k1` and so on, and their names.
-fn with_keys(keys: &str) -> (String, String) {
-    let (columns, names): (Vec<_>, Vec<_>) =
-        keys.split("; ").enumerate().map(|(at, key)| (format!("{key} AS k{at}"), format!("k{at}"))).unzip();
-    (
-        format!(
-            "(SELECT {}, *, arrow_cast(repeat(text, many % 7), 'Utf8') AS note FROM t)",
-            columns.join(", ")
-        ),
-        names.join(", "),
-    )
+/// The table with these keys as `k0`, `k1` and so on, and their names. A text behind `view` has Arrow's type `Utf8View`.
+async fn with_keys(context: &Sql, keys: &str) -> (DataFrame, Vec<String>) {
+    let keys = Vec::from_iter(keys.split("; ").zip((0..).map(|at| format!("k{at}"))));
+    let columns: String =
+        keys.iter().map(|(key, name)| format!("{} AS {name}, ", key.trim_start_matches("view "))).collect();
+    let mut table =
+        context.sql(&format!("SELECT {columns}*, repeat(text, many % 7) AS note FROM t")).await.unwrap();
+
+    for (_, name) in keys.iter().filter(|(key, _)| key.starts_with("view ")) {
+        table = table.with_column(name, logical::cast(logical::col(name), DataType::Utf8View)).unwrap();
+    }
+    (table, keys.into_iter().map(|(_, name)| name).collect())
 }
 
 pub fn sorted_rows(batches: &[RecordBatch]) -> Vec<Vec<u8>> {
@@ -159,13 +162,15 @@ pub fn sorted_rows(batches: &[RecordBatch]) -> Vec<Vec<u8>> {
 
 #[tokio::test]
 async fn final_groups_are_the_same_in_memory_and_in_buckets() {
-    let context = context();
+    let context = context().await;
     let mut most_spills = 0;
-    for (table, names) in KEYS.map(with_keys) {
-        let query = format!("SELECT {names}, count(*), avg(few), max(sorted) FROM {table} GROUP BY {names}");
-        let expected = sorted_rows(&context.sql(&query).await.unwrap().collect().await.unwrap());
+    for keys in KEYS {
+        let (table, names) = with_keys(&context, keys).await;
+        let totals = vec![count_all(), avg(logical::col("few")), max(logical::col("sorted"))];
+        let groups = table.aggregate(names.iter().map(logical::col).collect(), totals).unwrap();
+        let expected = sorted_rows(&groups.clone().collect().await.unwrap());
         for memory in [usize::MAX, 30_000, 0] {
-            let [mut plan, _] = replaced(&context, &query).await;
+            let [mut plan, _] = replaced(groups.clone().create_physical_plan().await.unwrap());
             while !plan.is::<WordAggregateExec>() {
                 plan = Arc::clone(plan.children()[0]);
             }
@@ -173,10 +178,10 @@ async fn final_groups_are_the_same_in_memory_and_in_buckets() {
                 RuntimeEnvBuilder::new().with_memory_pool(Arc::new(Limit(memory))).build_arc().unwrap();
             let limited = SessionContext::new_with_config_rt(context.copied_config(), runtime);
             let found = collect(Arc::clone(&plan), limited.task_ctx()).await.unwrap();
-            assert!(sorted_rows(&found) == expected, "{memory} bytes: {query}");
+            assert!(sorted_rows(&found) == expected, "{memory} bytes: {keys}");
             let metrics = plan.metrics().unwrap();
             assert_eq!(metrics.output_rows(), Some(expected.len()));
-            assert_eq!(metrics.spill_count() > Some(0), memory < usize::MAX, "{memory} bytes: {query}");
+            assert_eq!(metrics.spill_count() > Some(0), memory < usize::MAX, "{memory} bytes: {keys}");
             most_spills = most_spills.max(metrics.spill_count().unwrap());
         }
     }
@@ -185,7 +190,7 @@ async fn final_groups_are_the_same_in_memory_and_in_buckets() {
 
 #[tokio::test]
 async fn grouping_sets_are_made_from_the_groups_of_larger_ones() {
-    let context = context();
+    let context = context().await;
     for (sets, rows, rows_out) in [
         ("ROLLUP (few, text, many)", "t", 3000..6000),
         ("CUBE (few, text)", "t", 60..140),
@@ -198,9 +203,9 @@ async fn grouping_sets_are_made_from_the_groups_of_larger_ones() {
     ] {
         let all = "count(*), sum(many), min(text), sum(sorted) FILTER (WHERE many > 9)";
         let query = format!("SELECT few, grouping(few), {all} FROM {rows} GROUP BY {sets}");
-        let [plan, ours] = replaced(&context, &query).await;
+        let [plan, ours] = replaced(context.plan(&query).await);
         let found = collect(plan, context.task_ctx()).await.unwrap();
-        let expected = context.sql(&query).await.unwrap().collect().await.unwrap();
+        let expected = context.batches(&query).await;
         assert!(sorted_rows(&found) == sorted_rows(&expected), "{query}");
 
         let rows = ours.metrics().unwrap().output_rows().unwrap_or(0);
@@ -211,53 +216,63 @@ async fn grouping_sets_are_made_from_the_groups_of_larger_ones() {
 /// So many keys leave a slot few bits of their hashes, which other keys then share.
 #[tokio::test]
 async fn a_million_sparse_keys_stay_apart() {
-    let context = SessionContext::new_with_config(SessionConfig::new().with_target_partitions(2));
-    let groups = "SELECT count(*) AS n FROM range(2000000) GROUP BY value % 1000000 * 7919";
-    let [plan, _] = replaced(&context, &format!("SELECT count(*), min(n), max(n) FROM ({groups})")).await;
-    let expected = context.sql("SELECT 1000000, 2 AS least, 2").await.unwrap().collect().await.unwrap();
+    let context = Sql::of(SessionContext::new_with_config(SessionConfig::new().with_target_partitions(2)));
+    let groups = "SELECT count(*) AS n FROM range(0, 2000000, 1, 2) GROUP BY id % 1000000 * 7919";
+    let [plan, _] = replaced(context.plan(&format!("SELECT count(*), min(n), max(n) FROM ({groups})")).await);
+    let expected = context.batches("SELECT 1000000L, 2L AS least, 2L").await;
     assert_eq!(collect(plan, context.task_ctx()).await.unwrap()[0].columns(), expected[0].columns());
+}
+
+/// Joins broadcast a side of at most so many bytes and rows.
+pub fn broadcast_up_to(context: &Sql, most: usize) {
+    for unit in ["", "_rows"] {
+        context.set(&format!("optimizer.hash_join_single_partition_threshold{unit}"), most);
+    }
 }
 
 #[tokio::test]
 async fn joins_give_the_same_rows_for_all_keys() {
-    let (context, directory) = (context(), tempfile::tempdir().unwrap());
-    let run = async |query: String| context.sql(&query).await.unwrap().collect().await.unwrap();
+    let (context, directory) = (context().await, tempfile::tempdir().unwrap());
+    context.set("optimizer.join_reordering", false);
     // Scans apply the dynamic filters of broadcast joins to their rows.
-    for option in [
-        "optimizer.join_reordering = false",
-        "execution.parquet.pushdown_filters = true",
-        "execution.parquet.schema_force_view_types = false",
-    ] {
-        run(format!("SET datafusion.{option}")).await;
-    }
+    context.set("execution.parquet.pushdown_filters", true);
+    context.set("execution.parquet.schema_force_view_types", false);
+
+    let (scattered, sorted) = (logical::col("scattered") % logical::lit(9), logical::col("sorted"));
+    let middle = sorted.clone().between(logical::lit(200), logical::lit(500));
+    let joins: [(_, &[&str], _); 7] = [
+        (JoinType::Inner, &["b.note", "p.note", "p.scattered"], scattered.clone().gt(logical::lit(0))),
+        (JoinType::Inner, &[], sorted.clone().lt(logical::lit(500))),
+        (JoinType::Inner, &["b.scattered", "p.scattered"], sorted.clone().lt(logical::lit(9))),
+        (JoinType::Right, &["p.scattered", "b.note", "b.few"], sorted.lt(logical::lit(500))),
+        (JoinType::Right, &["p.scattered", "b.note"], scattered.eq(logical::lit(9))),
+        (JoinType::RightSemi, &["p.note", "p.scattered"], middle.clone()),
+        (JoinType::RightAnti, &["p.note", "p.scattered"], middle),
+    ];
+
     for (number, keys) in KEYS.into_iter().enumerate() {
-        let ((table, names), file) =
-            (with_keys(keys), format!("{}/{number}.parquet", directory.path().display()));
-        run(format!("COPY {table} TO '{file}'")).await;
-        run(format!("CREATE OR REPLACE EXTERNAL TABLE p STORED AS PARQUET LOCATION '{file}'")).await;
-        let is_broadcast_too = number < 3 || keys.contains("text") || keys.contains("Utf8");
+        let (table, names) = with_keys(&context, keys).await;
+        let file = format!("{}/{number}.parquet", directory.path().display());
+        table.write_parquet(&file, Default::default(), None).await.unwrap();
+        let options = ParquetReadOptions::default().skip_metadata(false);
+
+        let is_broadcast_too = number < 3 || keys.contains("text") || keys.contains("repeat");
         for broadcast_max in [0, 1 << 30].into_iter().take(1 + usize::from(is_broadcast_too)) {
-            for unit in ["", "_rows"] {
-                run(format!(
-                    "SET datafusion.optimizer.hash_join_single_partition_threshold{unit} = {broadcast_max}"
-                ))
-                .await;
-            }
-            for (kind, columns, built) in [
-                ("", "b.note, p.note, p.scattered", "scattered % 9 > 0"),
-                ("", "count(*)", "sorted < 500"),
-                ("", "b.scattered, p.scattered", "sorted < 9"),
-                ("RIGHT", "p.scattered, b.note, b.few", "sorted < 500"),
-                ("RIGHT", "p.scattered, b.note", "scattered % 9 = 9"),
-                ("RIGHT SEMI", "p.note, p.scattered", "sorted BETWEEN 200 AND 500"),
-                ("RIGHT ANTI", "p.note, p.scattered", "sorted BETWEEN 200 AND 500"),
-            ] {
-                let on: Vec<_> = names.split(", ").map(|key| format!("b.{key} = p.{key}")).collect();
-                let query = format!(
-                    "SELECT {columns} FROM (SELECT * FROM p WHERE {built}) b {kind} JOIN p ON {}",
-                    on.join(" AND ")
-                );
-                let plan = context.sql(&query).await.unwrap().create_physical_plan().await.unwrap();
+            broadcast_up_to(&context, broadcast_max);
+            let table = context.read_parquet(&file, options.clone()).await.unwrap();
+            for (kind, columns, condition) in &joins {
+                let query = format!("{kind} join of {condition}");
+                let built = table.clone().filter(condition.clone()).unwrap().alias("b").unwrap();
+                let on = names
+                    .iter()
+                    .map(|key| logical::col(format!("b.{key}")).eq(logical::col(format!("p.{key}"))));
+                let joined = built.join_on(table.clone().alias("p").unwrap(), *kind, on).unwrap();
+                let rows = match columns {
+                    [] => joined.aggregate(Vec::new(), vec![count_all()]).unwrap(),
+                    names => joined.select(names.iter().map(|name| logical::col(*name))).unwrap(),
+                };
+
+                let plan = rows.clone().create_physical_plan().await.unwrap();
                 let plan = plan
                     .transform_up(|node| {
                         match node
@@ -274,7 +289,10 @@ async fn joins_give_the_same_rows_for_all_keys() {
                 assert!(plan.transformed, "{keys}: {query}");
                 let found = collect(plan.data, context.task_ctx()).await.unwrap();
                 assert!(found.iter().all(|batch| batch.num_rows() <= 250), "{keys}: {query}");
-                assert!(sorted_rows(&found) == sorted_rows(&run(query.clone()).await), "{keys}: {query}");
+                assert!(
+                    sorted_rows(&found) == sorted_rows(&rows.collect().await.unwrap()),
+                    "{keys}: {query}"
+                );
             }
         }
     }
@@ -282,34 +300,33 @@ async fn joins_give_the_same_rows_for_all_keys() {
 
 #[tokio::test]
 async fn the_texts_of_a_build_side_stay_the_same_when_they_get_a_dictionary() {
-    let context = context();
-    let run = async |query: &str| context.sql(query).await.unwrap().collect().await.unwrap();
-    run("SET datafusion.optimizer.join_reordering = false").await;
-    let text = |number: &str| format!("arrow_cast(repeat('é', 150) || {number}, 'Utf8')");
+    let context = context().await;
+    context.set("optimizer.join_reordering", false);
+    let text = |number: &str| format!("repeat('é', 150) || {number}");
     let built = format!(
-        "SELECT sorted, {} AS repeated, {} AS nullable, {} AS unique FROM (SELECT DISTINCT sorted FROM t WHERE sorted % 3 > 0)",
+        "SELECT sorted, {} AS repeated, {} AS nullable, {} AS single FROM (SELECT DISTINCT sorted FROM t WHERE sorted % 3 > 0)",
         text("(sorted % 70)"),
         text("nullif(sorted % 9, 4)"),
         text("sorted"),
     );
     for kind in ["INNER", "RIGHT"] {
         let query = format!("SELECT b.*, t.many FROM ({built}) b {kind} JOIN t ON b.sorted = t.sorted");
-        let plan = context.sql(&query).await.unwrap().create_physical_plan().await.unwrap();
+        let plan = context.plan(&query).await;
         let plan = plan.transform_up(|node| match node.downcast_ref::<HashJoinExec>() {
             Some(join) => Ok(Transformed::yes(Arc::new(SpillingJoinExec::new(join, true)?) as _)),
             None => Ok(Transformed::no(node)),
         });
         let found = collect(plan.unwrap().data, context.task_ctx()).await.unwrap();
-        assert!(sorted_rows(&found) == sorted_rows(&run(&query).await), "{kind}");
+        assert!(sorted_rows(&found) == sorted_rows(&context.batches(&query).await), "{kind}");
     }
 }
 
 /// A join above may drop it unread, and a shuffle below has to hear of that.
 #[tokio::test]
 async fn a_join_starts_its_probe_side_before_it_is_polled() {
-    let context = context();
+    let context = context().await;
     let query = "SELECT * FROM (SELECT * FROM t LIMIT 5) b JOIN (SELECT * FROM t WHERE many % 2 = 0) p ON b.text = p.text";
-    let mut plan = context.sql(query).await.unwrap().create_physical_plan().await.unwrap();
+    let mut plan = context.plan(query).await;
     while !plan.is::<HashJoinExec>() {
         plan = Arc::clone(plan.children()[0]);
     }
@@ -324,10 +341,7 @@ async fn a_join_starts_its_probe_side_before_it_is_polled() {
     assert!(has_started());
 }
 
-async fn with_sorted_windows(
-    context: &SessionContext,
-    query: &str,
-) -> datafusion::error::Result<Vec<RecordBatch>> {
+async fn with_sorted_windows(context: &Sql, query: &str) -> datafusion::error::Result<Vec<RecordBatch>> {
     let overflow = |sum: i128| arrow::error::ArrowError::ArithmeticOverflow(sum.to_string());
     let plan = context.sql(query).await?.create_physical_plan().await?.transform_up(|node| {
         Ok(match node.name().contains("Window") {
@@ -341,9 +355,21 @@ async fn with_sorted_windows(
     collect(plan.data, context.task_ctx()).await
 }
 
+/// More columns of a select list: the calls over this window. Ranks and offsets get it without its frame.
+pub fn over<'a>(calls: impl Iterator<Item = &'a &'a str>, window: &str) -> String {
+    let frameless = window.split(" ROWS ").next().unwrap().split(" RANGE ").next().unwrap();
+    let column = |(at, call): (usize, &&str)| {
+        let has_frame = !["rank()", "row_number", "cume_dist", "ntile", "lag", "lead"]
+            .iter()
+            .any(|name| call.contains(name));
+        format!(", {call} OVER ({}) AS c{at}", if has_frame { window } else { frameless })
+    };
+    calls.enumerate().map(column).collect()
+}
+
 #[tokio::test]
 async fn windows_are_the_same_wherever_batches_end() {
-    let context = context();
+    let context = context().await;
     let totals = [
         "count(text)",
         "avg(few * 3)",
@@ -376,22 +402,15 @@ async fn windows_are_the_same_wherever_batches_end() {
             ("scattered, sorted ROWS BETWEEN 300 PRECEDING AND 40 FOLLOWING", &["lead(few, 5)"]),
             ("scattered, sorted ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING", &[]),
             ("nullif(many, 5) DESC RANGE BETWEEN 3 PRECEDING AND 1 FOLLOWING", &["rank()"]),
-            ("CAST(nullif(many, 5) AS DATE) RANGE INTERVAL '7 days' PRECEDING", &[]),
-            ("to_timestamp_micros(many * 3600000000) RANGE INTERVAL '1 day 2 hours' PRECEDING", &[]),
+            ("date_from_unix_date(nullif(many, 5)) RANGE INTERVAL '7' DAY PRECEDING", &[]),
+            ("timestamp_micros(many * 3600000000) RANGE INTERVAL '1 2' DAY TO HOUR PRECEDING", &[]),
             ("sorted DESC", &["rank()", "dense_rank()"]),
-            ("sorted / 400, few", &["rank()", "dense_rank()"]),
+            ("sorted div 400, few", &["rank()", "dense_rank()"]),
         ] {
-            let calls: String = totals
-                .iter()
-                .chain(others)
-                .enumerate()
-                .map(|(at, call)| format!(", {call} OVER w AS c{at}"))
-                .collect();
-            let query = format!(
-                "SELECT scattered, sorted{calls} FROM t WINDOW w AS ({partitions} ORDER BY {order}) ORDER BY 2, 1"
-            );
+            let calls = over(totals.iter().chain(others), &format!("{partitions} ORDER BY {order}"));
+            let query = format!("SELECT scattered, sorted{calls} FROM t ORDER BY 2, 1");
             let found = with_sorted_windows(&context, &query).await.unwrap();
-            let expected = context.sql(&query).await.unwrap().collect().await.unwrap();
+            let expected = context.batches(&query).await;
             let [found, expected] =
                 [found, expected].map(|batches| concat_batches(batches[0].schema_ref(), &batches).unwrap());
             assert_eq!(found, expected, "{query}");
@@ -404,33 +423,35 @@ async fn windows_are_the_same_wherever_batches_end() {
 
 #[tokio::test]
 async fn sorts_give_the_same_order_in_memory_and_with_spills() {
-    let context = context();
+    let context = context().await;
     let keys = [
         "few",
         "sorted",
         "CAST(few * many AS INT)",
         "CAST(few AS SMALLINT)",
         "few > 0",
-        "CAST(few AS DOUBLE) / (many % 3 - 1)",
+        "few * element_at(array(-1D, 'inf'::double, 1D), int(many % 3 + 1))",
         "CAST(few * many AS DECIMAL(38, 19))",
-        "text",
-        "arrow_cast(left(text, many % 17) || repeat('\0', few), 'Utf8')",
-        "struct(few, [text])",
+        "view text",
+        "left(text, many % 17) || repeat('\0', few)",
+        "struct(few, array(text))",
     ];
     for (at, key) in keys.iter().enumerate() {
-        for (way, memory) in [
-            ("NULLS FIRST", 1 << 30),
-            ("", 1 << 30),
-            ("DESC NULLS LAST", 1 << 30),
-            ("DESC", 1 << 30),
-            ("", 600 << 10),
+        let (table, _) = with_keys(&context, &format!("{key}; {}", keys[(at + 7) % keys.len()])).await;
+        let table = table.drop_columns(&["note"]).unwrap();
+        for (is_ascending, nulls_first, memory) in [
+            (true, true, 1 << 30),
+            (true, false, 1 << 30),
+            (false, false, 1 << 30),
+            (false, true, 1 << 30),
+            (true, false, 600 << 10),
         ] {
-            let query = format!(
-                "SELECT * FROM t ORDER BY {key} {way}, {}, sorted, scattered",
-                keys[(at + 7) % keys.len()]
-            );
-            let (plan, mut ours) =
-                (context.sql(&query).await.unwrap().create_physical_plan().await.unwrap(), None);
+            let query = format!("{key}, ascending: {is_ascending}, NULLs first: {nulls_first}");
+            let mut order = vec![logical::col("k0").sort(is_ascending, nulls_first)];
+            order.extend(["k1", "sorted", "scattered"].map(|name| logical::col(name).sort(true, false)));
+            let rows = table.clone().sort(order).unwrap();
+
+            let (plan, mut ours) = (rows.clone().create_physical_plan().await.unwrap(), None);
             let plan = plan.transform_up(|node| {
                 let Some(sort) = node.downcast_ref().and_then(WordSortExec::replacing) else {
                     return Ok(Transformed::no(node));
@@ -446,7 +467,7 @@ async fn sorts_give_the_same_order_in_memory_and_with_spills() {
                 runtime,
             );
             let found = collect(plan.unwrap().data, limited.task_ctx()).await.unwrap();
-            let expected = context.sql(&query).await.unwrap().collect().await.unwrap();
+            let expected = rows.collect().await.unwrap();
             let [found, expected] =
                 [found, expected].map(|batches| concat_batches(batches[0].schema_ref(), &batches).unwrap());
             assert!(found == expected, "{query}");
@@ -457,7 +478,7 @@ async fn sorts_give_the_same_order_in_memory_and_with_spills() {
 
 #[tokio::test]
 async fn without_memory_groups_are_handed_on_early() {
-    let [_, ours] = replaced(&context(), "SELECT many, count(*) FROM t GROUP BY many").await;
+    let [_, ours] = replaced(context().await.plan("SELECT many, count(*) FROM t GROUP BY many").await);
     let runtime = RuntimeEnvBuilder::new().with_memory_limit(1000, 1.0).build_arc().unwrap();
     let batches = collect(
         ours,

@@ -125,6 +125,7 @@ pub(crate) fn info(state: &ClusterState, one: &AlwaysOn) -> v1::StandingInfo {
         run_state: one.last_run(state).map_or(0, |run| v1::ApplicationState::from(run.state).into()),
         always_state: one.state(state).as_str().to_owned(),
         failure: one.problem(state).to_owned(),
+        has_old_dialect: one.spec.has_old_dialect(),
         ..Default::default()
     }
 }

@@ -214,6 +214,7 @@ pub fn list(state: &ClusterState) -> v1::StandingList {
             .and_then(|id| state.application(id))
             .map_or(0, |run| v1::ApplicationState::from(run.state).into()),
         missed: standing.missed.clone(),
+        has_old_dialect: standing.spec.has_old_dialect(),
         ..Default::default()
     };
     let scripts = state.always_on().filter(|one| one.sync.is_none()).map(|one| always::info(state, one));

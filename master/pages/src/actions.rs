@@ -10,7 +10,7 @@ use firesteel_common::split_hint;
 use firesteel_master_node::access::Access;
 use firesteel_master_node::actions;
 use firesteel_master_node::cluster::Cluster;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::{Code, Status};
 
 /// Who may not gets a page that says so.
@@ -73,7 +73,7 @@ pub fn failure(view: &View, what: &str, error: &Status) -> Response {
 }
 
 /// The message and, apart from it, the hint.
-pub fn error_text(error: &Status) -> Markup {
+pub fn error_text(error: &Status) -> Html {
     let (message, hint) = split_hint(error.message());
     html! {
         p.error { (message) }
@@ -84,7 +84,7 @@ pub fn error_text(error: &Status) -> Markup {
 /// The page that asks whether something shall be done.
 pub struct Question<'a> {
     pub title: &'a str,
-    pub text: Markup,
+    pub text: Html,
     /// On the button that does it.
     pub act: &'a str,
     /// Where the form goes, and where to if not.

@@ -16,7 +16,7 @@ use firesteel_master_node::access::Access;
 use firesteel_master_node::status::shown_spec;
 use firesteel_proto::progress::{stage_done, statement_number};
 use firesteel_proto::v1::{JobProgress, ProcessUsage, StageProgress, TaskState};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 /// Ended executors that are shown beside the live ones.
@@ -60,7 +60,7 @@ pub async fn page(view: View, Path(id): Path<String>, Query(asked): Query<Asked>
 }
 
 /// The style sheet shows the parts that the address names, so tabs need no script and all parts stay up to date.
-fn tabs(has_last_run: bool) -> Markup {
+fn tabs(has_last_run: bool) -> Html {
     const TABS: [(&str, &str); 6] = [
         ("jobs", "Statements"),
         ("executors", "Executors"),
@@ -73,7 +73,7 @@ fn tabs(has_last_run: bool) -> Markup {
     html! { nav.tabs.panels aria-label="Parts of this page" { @for (part, name) in shown { a href=(format!("#part-{part}")) { (name) } } } }
 }
 
-fn heading(view: &View, app: &Application) -> Markup {
+fn heading(view: &View, app: &Application) -> Html {
     let at = application_path(&app.id);
     html! {
         (path(&[("/apps".into(), "Applications".into())], &app.spec.name))
@@ -99,7 +99,7 @@ fn heading(view: &View, app: &Application) -> Markup {
 /// The text above the list counts all workers.
 const OBSTACLES_SHOWN: usize = 200;
 
-fn why(view: &View, app: &Application) -> Markup {
+fn why(view: &View, app: &Application) -> Html {
     let explanation = view.why().explain(&app.id).filter(|_| !app.state.is_final());
     html! {
         @if let Some(why) = explanation {
@@ -148,7 +148,7 @@ fn obstacle_text(obstacle: &Obstacle) -> String {
     }
 }
 
-fn facts(view: &View, app: &Application) -> Markup {
+fn facts(view: &View, app: &Application) -> Html {
     let spec = &app.spec;
     let held = app.held();
     let live = app.live_executors().count();
@@ -208,7 +208,7 @@ fn worker_name(state: &ClusterState, id: &WorkerId) -> String {
     )
 }
 
-pub fn worker_link(state: &ClusterState, id: &WorkerId) -> Markup {
+pub fn worker_link(state: &ClusterState, id: &WorkerId) -> Html {
     html! { a href=(format!("/worker/{id}")) title=(id) { (worker_name(state, id)) } }
 }
 
@@ -217,7 +217,7 @@ pub fn executor_host(view: &View, app: &Application, number: u32) -> Option<Stri
     app.executors.get(&number).map(|process| worker_name(&view.published.state, &process.worker))
 }
 
-fn jobs(view: &View, app: &Application, page: Option<usize>) -> Markup {
+fn jobs(view: &View, app: &Application, page: Option<usize>) -> Html {
     if app.spec.runs_on_spark() {
         return html! {
             section { h2 { "Statements" } p.note { "Spark runs this application, and tells only its own log about its jobs." } }
@@ -256,7 +256,7 @@ fn jobs(view: &View, app: &Application, page: Option<usize>) -> Markup {
     }
 }
 
-fn job_row(app: &Application, job: &JobProgress, now_ms: u64) -> Markup {
+fn job_row(app: &Application, job: &JobProgress, now_ms: u64) -> Html {
     html! {
         tr id=(format!("job-{}", job.id)) {
             (cell("Number", html! { a href=(job_path(app, job.id)) { "Statement " (statement_number(job.id)) } }))
@@ -272,7 +272,7 @@ fn job_row(app: &Application, job: &JobProgress, now_ms: u64) -> Markup {
                 @else { code.statement { (applications::first_line(&job.source_line)) } div.id { (applications::first_line(&job.description)) } }
                 @if !job.error.is_empty() { p.error { (applications::first_line(&job.error)) } }
             }))
-            (cell("Progress", applications::job_progress(job, now_ms, !app.state.is_final())))
+            (cell("Progress", applications::job_progress(job, !app.state.is_final())))
             (number_cell("Rows", match (job.written_rows, job.rows) {
                 (Some(rows), _) => format!("{} written", count(rows)),
                 (None, 0) => "–".to_owned(),
@@ -292,7 +292,7 @@ pub fn stage_path(app: &Application, job: u32, stage: u32) -> String {
 }
 
 /// How long something took; counting on while it runs.
-pub fn took(started_ms: u64, ended_ms: u64, running: bool, now_ms: u64) -> Markup {
+pub fn took(started_ms: u64, ended_ms: u64, running: bool, now_ms: u64) -> Html {
     html! {
         @if started_ms == 0 { "–" }
         @else if ended_ms > 0 { (duration(ended_ms.saturating_sub(started_ms))) }
@@ -302,7 +302,7 @@ pub fn took(started_ms: u64, ended_ms: u64, running: bool, now_ms: u64) -> Marku
 }
 
 /// Tasks by state in words, and a bar of what is done: `permille` of the work where that is known, else of the tasks.
-pub fn tasks_bar<'a>(stages: impl Iterator<Item = &'a StageProgress>, permille: Option<u64>) -> Markup {
+pub fn tasks_bar<'a>(stages: impl Iterator<Item = &'a StageProgress>, permille: Option<u64>) -> Html {
     const STATES: [(TaskState, &str); 3] =
         [(TaskState::Succeeded, "done"), (TaskState::Running, "running"), (TaskState::Failed, "failed")];
     let (mut numbers, mut total, mut again) = ([0u64; 3], 0u64, 0u64);
@@ -337,7 +337,7 @@ pub fn tasks_bar<'a>(stages: impl Iterator<Item = &'a StageProgress>, permille: 
     }
 }
 
-fn executors(view: &View, app: &Application) -> Markup {
+fn executors(view: &View, app: &Application) -> Html {
     if app.executor_target() == 0 && app.executors.is_empty() {
         return html! { p.note { "It has asked for no executors." } };
     }
@@ -367,7 +367,7 @@ pub fn executor_row(
     number: u32,
     executor: &Process,
     with_application: bool,
-) -> Markup {
+) -> Html {
     let end = executor.ended_ms.unwrap_or(0);
     let id = ExecutorId { application: app.id.clone(), number };
     let usage = view.usage(app, &ProcessId::Executor(id));
@@ -390,7 +390,7 @@ pub fn executor_row(
 }
 
 /// Now, and the most so far.
-pub fn memory_used(usage: Option<&ProcessUsage>) -> Markup {
+pub fn memory_used(usage: Option<&ProcessUsage>) -> Html {
     html! {
         @if let Some(usage) = usage {
             @if usage.memory_bytes > 0 { (bytes(usage.memory_bytes)) " " } span.quiet { "peak " (bytes(usage.memory_peak_bytes)) }
@@ -398,7 +398,7 @@ pub fn memory_used(usage: Option<&ProcessUsage>) -> Markup {
     }
 }
 
-fn costs(view: &View, app: &Application) -> Markup {
+fn costs(view: &View, app: &Application) -> Html {
     let spent = spent(app, view.now_ms);
     html! {
         section {
@@ -414,7 +414,7 @@ fn costs(view: &View, app: &Application) -> Markup {
     }
 }
 
-fn submission(view: &View, app: &Application) -> Markup {
+fn submission(view: &View, app: &Application) -> Html {
     let spec = shown_spec(&app.spec);
     let mut conf: Vec<_> = spec.conf.iter().collect();
     conf.sort();
@@ -437,7 +437,7 @@ fn submission(view: &View, app: &Application) -> Markup {
     }
 }
 
-fn timeline_of(view: &View, app: &Application) -> Markup {
+fn timeline_of(view: &View, app: &Application) -> Html {
     let all = timeline::of_application(app);
     html! {
         section {

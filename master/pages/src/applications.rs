@@ -14,7 +14,7 @@ use firesteel_master_core::{Application, spent};
 use firesteel_master_node::access::Access;
 use firesteel_proto::progress::eta;
 use firesteel_proto::v1::{JobProgress, TaskState};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use std::sync::Arc;
 use url::form_urlencoded::Serializer;
@@ -79,7 +79,7 @@ pub async fn page(view: View, Query(filter): Query<Filter>) -> Response {
     view.page(page)
 }
 
-fn form(view: &View, filter: &Filter) -> Markup {
+fn form(view: &View, filter: &Filter) -> Html {
     let mut users: Vec<&str> =
         view.published.state.applications().map(|app| app.spec.user.as_str()).collect();
     users.sort_unstable();
@@ -105,7 +105,7 @@ fn form(view: &View, filter: &Filter) -> Markup {
     }
 }
 
-pub fn table(view: &View, caption: &str, apps: &[Arc<Application>]) -> Markup {
+pub fn table(view: &View, caption: &str, apps: &[Arc<Application>]) -> Html {
     let mut columns = vec![
         "Application",
         "User",
@@ -126,7 +126,7 @@ pub fn table(view: &View, caption: &str, apps: &[Arc<Application>]) -> Markup {
     }
 }
 
-fn row(view: &View, app: &Application) -> Markup {
+fn row(view: &View, app: &Application) -> Html {
     let live = !app.state.is_final();
     let executors = app.live_executors().count();
     let (spent, peak) = (spent(app, view.now_ms), peak_cores(app));
@@ -162,7 +162,7 @@ fn row(view: &View, app: &Application) -> Markup {
 }
 
 /// The state with what there is to say about it.
-fn state(view: &View, app: &Application) -> Markup {
+fn state(view: &View, app: &Application) -> Html {
     let why = view.why().summary(&app.id);
     html! {
         (application_state(app.state))
@@ -172,12 +172,12 @@ fn state(view: &View, app: &Application) -> Markup {
 }
 
 /// Why it waits, how far its statement is, or how it ended.
-fn progress(view: &View, app: &Application) -> Markup {
+fn progress(view: &View, app: &Application) -> Html {
     let progress = view.progress(&app.id);
     let job =
         progress.as_ref().and_then(|p| p.jobs.iter().rev().find(|job| job.state() == TaskState::Running));
     html! {
-        @if let Some(job) = job.filter(|_| app.state == ApplicationState::Running) { (job_progress(job, view.now_ms, true)) }
+        @if let Some(job) = job.filter(|_| app.state == ApplicationState::Running) { (job_progress(job, true)) }
         @if job.is_none() && app.state == ApplicationState::Running && app.spec.kind.is_interactive() && let Some(progress) = &progress {
             @let since_ms = progress.jobs.iter().map(|job| job.ended_ms).chain(app.started_ms).max().unwrap_or(app.submitted_ms);
             p.why { "Idle for " (running_for(since_ms, view.now_ms)) @if app.held().memory_mib > 0 { ", holding " (memory(app.held().memory_mib)) } }
@@ -188,8 +188,8 @@ fn progress(view: &View, app: &Application) -> Markup {
 }
 
 /// `is_alive`: its driver is; what one that is gone has foretold does not come.
-pub fn job_progress(job: &JobProgress, now_ms: u64, is_alive: bool) -> Markup {
-    let left = eta(job, now_ms).filter(|_| is_alive).map(|eta| eta.text(|ms| duration(ms).replace(".0", "")));
+pub fn job_progress(job: &JobProgress, is_alive: bool) -> Html {
+    let left = eta(job).filter(|_| is_alive).map(|eta| eta.text(|ms| duration(ms).replace(".0", "")));
     let read = job.scanned().texts().into_iter().chain(job.rate().filter(|_| is_alive));
     html! {
         @if let Some(commit) = &job.commit {

@@ -1,6 +1,6 @@
 //! A line over an axis. Its labels are HTML beside the drawing, which stretches to any width.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Of the grid.
 const COLUMNS: u32 = 4;
@@ -18,7 +18,7 @@ pub struct Curve<'a> {
     pub label: &'a dyn Fn(f64) -> String,
 }
 
-pub fn curve(&Curve { title, points, place, label }: &Curve<'_>) -> Markup {
+pub fn curve(&Curve { title, points, place, label }: &Curve<'_>) -> Html {
     let [(left, _), .., (right, _)] = points else { return html! {} };
     let (least, most) = points.iter().fold((0.0, 0.0), |(least, most), (_, y)| (y.min(least), y.max(most)));
     let ticks = ticks(least, most, label);

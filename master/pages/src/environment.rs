@@ -4,7 +4,7 @@ use super::View;
 use super::format::{moment, utc_time};
 use super::layout::{Live, Page, Section, cell, head};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// What a master's configuration says, for people. Nothing that is secret belongs here.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -21,7 +21,7 @@ pub async fn page(view: View) -> Response {
     view.page(page)
 }
 
-fn process(view: &View) -> Vec<(String, Markup)> {
+fn process(view: &View) -> Vec<(String, Html)> {
     let mut lines = vec![
         ("Version".to_owned(), html! { (env!("CARGO_PKG_VERSION")) }),
         ("Master URL".to_owned(), html! { code { (view.master_url) } }),
@@ -44,13 +44,13 @@ fn process(view: &View) -> Vec<(String, Markup)> {
     lines
 }
 
-fn settings(view: &View) -> Vec<(String, Markup)> {
+fn settings(view: &View) -> Vec<(String, Html)> {
     let shown =
         |(name, value): &(&'static str, String)| ((*name).to_owned(), html! { code.value { (value) } });
     view.environment.settings.iter().map(shown).collect()
 }
 
-fn table(caption: &str, lines: &[(String, Markup)]) -> Markup {
+fn table(caption: &str, lines: &[(String, Html)]) -> Html {
     html! {
         section {
             h2 { (caption) }

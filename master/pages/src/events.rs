@@ -7,7 +7,7 @@ use super::{View, application_path};
 use axum::extract::Query;
 use axum::response::Response;
 use firesteel_master_node::access::Access;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 const PER_PAGE: usize = 50;
@@ -37,7 +37,7 @@ pub async fn page(view: View, Query(shown): Query<Shown>) -> Response {
 }
 
 /// What people have asked this master to do. Who may only look does not see from where others came.
-fn audit(view: &View) -> Markup {
+fn audit(view: &View) -> Html {
     if !view.may(Access::Operate) {
         return html! {};
     }
@@ -75,12 +75,12 @@ fn audit(view: &View) -> Markup {
     }
 }
 
-fn when(at_ms: u64, now_ms: u64) -> Markup {
+fn when(at_ms: u64, now_ms: u64) -> Html {
     html! { span.clock { (utc_time(at_ms)) } " " span.quiet { (moment(at_ms, now_ms)) } }
 }
 
 /// `with_subject`: which application or worker each is about.
-pub fn table(view: &View, caption: &str, events: &[Event], with_subject: bool) -> Markup {
+pub fn table(view: &View, caption: &str, events: &[Event], with_subject: bool) -> Html {
     let columns: &[&str] =
         if with_subject { &["#When", "What", "Of", "Event"] } else { &["#When", "What", "Event"] };
     html! {
@@ -101,7 +101,7 @@ pub fn table(view: &View, caption: &str, events: &[Event], with_subject: bool) -
     }
 }
 
-fn what(event: &Event) -> Markup {
+fn what(event: &Event) -> Html {
     match event.tone {
         Tone::Good => mark("good", "✓", &event.what),
         Tone::Run => mark("run", "▶", &event.what),

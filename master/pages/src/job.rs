@@ -10,7 +10,7 @@ use axum::extract::Path;
 use firesteel_master_core::Application;
 use firesteel_proto::progress::{stage_done, statement_number};
 use firesteel_proto::v1::{JobProgress, Progress, StageProgress, TaskState};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::sync::Arc;
 
 const STAGES_SHOWN: usize = 1000;
@@ -89,7 +89,7 @@ pub async fn page(view: View, Path((id, job)): Path<(String, u64)>) -> Answer {
     Ok(view.page(page))
 }
 
-fn heading(view: &View, found: &Found, job: &JobProgress) -> Markup {
+fn heading(view: &View, found: &Found, job: &JobProgress) -> Html {
     html! {
         (path(&found.steps(), &format!("Statement {}", statement_number(job.id))))
         (view.role_notice())
@@ -102,7 +102,7 @@ fn heading(view: &View, found: &Found, job: &JobProgress) -> Markup {
             @if let Some(rows) = job.written_rows { (fact("Rows written", count(rows))) }
             @else if job.rows > 0 { (fact("Rows", count(job.rows))) }
             @if !job.mode.is_empty() { div.wide { dt { "Mode" } dd { (job.mode) } } }
-            @if !job.stages.is_empty() { div.wide { dt { "Progress" } dd { (job_progress(job, found.now_ms, found.live() == Live::Often)) } } }
+            @if !job.stages.is_empty() { div.wide { dt { "Progress" } dd { (job_progress(job, found.live() == Live::Often)) } } }
             @if job.restarts > 0 { div.wide { dt { "Started again" } dd {
                 (plural(job.restarts.into(), "time")) @if !job.restart_cause.is_empty() { ": " (job.restart_cause) }
             } } }
@@ -111,7 +111,7 @@ fn heading(view: &View, found: &Found, job: &JobProgress) -> Markup {
     }
 }
 
-fn statement(job: &JobProgress) -> Markup {
+fn statement(job: &JobProgress) -> Html {
     let text = [&job.source_line, &job.statement]
         .into_iter()
         .find(|text| !text.is_empty())
@@ -128,7 +128,7 @@ fn statement(job: &JobProgress) -> Markup {
 }
 
 /// What it has read and changed of lake tables.
-fn iterations(job: &JobProgress) -> Markup {
+fn iterations(job: &JobProgress) -> Html {
     let Some(own) = &job.iterations else { return html! {} };
     let first = f64::from(own.done) + 1.0 - own.losses.len() as f64;
     let points: Vec<_> = own.losses.iter().enumerate().map(|(at, loss)| (first + at as f64, *loss)).collect();
@@ -141,7 +141,7 @@ fn iterations(job: &JobProgress) -> Markup {
     } }
 }
 
-fn files(job: &JobProgress) -> Markup {
+fn files(job: &JobProgress) -> Html {
     let shown = |number: u64, applies: bool| if applies { count(number) } else { "–".to_owned() };
     html! { @if !job.files.is_empty() {
         section #files {
@@ -188,7 +188,7 @@ pub fn is_pipelined(job: &JobProgress) -> bool {
 }
 
 /// When each stage ran.
-fn times(found: &Found, job: &JobProgress) -> Markup {
+fn times(found: &Found, job: &JobProgress) -> Html {
     if is_pipelined(job) {
         return html! {};
     }
@@ -228,7 +228,7 @@ fn times(found: &Found, job: &JobProgress) -> Markup {
     }
 }
 
-fn stages(found: &Found, job: &JobProgress) -> Markup {
+fn stages(found: &Found, job: &JobProgress) -> Html {
     html! {
         section {
             h2 { "Stages " span.count { (count(job.stages.len() as u64)) } }
@@ -243,7 +243,7 @@ fn stages(found: &Found, job: &JobProgress) -> Markup {
     }
 }
 
-fn stage_row(found: &Found, job: &JobProgress, stage: &StageProgress) -> Markup {
+fn stage_row(found: &Found, job: &JobProgress, stage: &StageProgress) -> Html {
     html! {
         tr id=(format!("stage-{}", stage.id)) {
             (cell("Stage", html! { a href=(stage_path(&found.app, job.id, stage.id)) { "Stage " (stage.id) } }))
@@ -268,7 +268,7 @@ fn stage_row(found: &Found, job: &JobProgress, stage: &StageProgress) -> Markup 
 }
 
 /// What it left for later stages, and what did not fit into memory.
-pub fn output(stage: &StageProgress) -> Markup {
+pub fn output(stage: &StageProgress) -> Html {
     html! {
         @if stage.output_bytes == 0 { "–" } @else {
             div.used { (bytes(stage.output_bytes)) } div.used { (plural(stage.output_rows, "row")) }
@@ -278,7 +278,7 @@ pub fn output(stage: &StageProgress) -> Markup {
 }
 
 /// From its first task's start to its last one's end.
-pub fn stage_duration(stage: &StageProgress, found: &Found) -> Markup {
+pub fn stage_duration(stage: &StageProgress, found: &Found) -> Html {
     match stage_span(stage, found.now_ms) {
         None => html! { "–" },
         Some((from, to)) => {

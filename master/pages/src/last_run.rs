@@ -6,7 +6,7 @@ use super::layout::{application_state, cell, head, number_cell};
 use firesteel_master_core::{Application, ClusterState, spent};
 use firesteel_master_node::status::shown_spec;
 use firesteel_proto::v1::{JobProgress, Progress, StageWork};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -130,7 +130,7 @@ fn most_changed<'a>(last: &Run<'_>, this: &'a Run<'_>) -> Option<(&'a str, u64, 
         .max_by_key(|(_, before, now)| before.abs_diff(*now))
 }
 
-pub fn section(view: &View, app: &Application) -> Option<Markup> {
+pub fn section(view: &View, app: &Application) -> Option<Html> {
     let earlier = before(&view.published.state, app).filter(|_| app.state.is_final())?;
     let last = Run { app: earlier, progress: view.progress(&earlier.id) };
     let this = Run { app, progress: view.progress(&app.id) };

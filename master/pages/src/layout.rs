@@ -5,7 +5,7 @@ use super::{View, assets};
 use firesteel_common::{ApplicationState, ExecutorState, MemorySize, WorkerStatus};
 use firesteel_master_node::access::Access;
 use firesteel_proto::v1::TaskState;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use std::hash::{DefaultHasher, Hasher};
 use url::form_urlencoded::byte_serialize;
 
@@ -123,17 +123,17 @@ impl Page {
     }
 
     /// Adds a part, in the order in which they are shown.
-    pub fn part(mut self, name: &'static str, content: &Markup) -> Self {
-        self.parts.push(Part { name, html: content.0.clone() });
+    pub fn part(mut self, name: &'static str, content: &Html) -> Self {
+        self.parts.push(Part { name, html: content.clone().into_string() });
         self
     }
 
     /// Adds a part that updates leave alone, because the reader writes in it.
-    pub fn fixed(self, name: &'static str, content: &Markup) -> Self {
+    pub fn fixed(self, name: &'static str, content: &Html) -> Self {
         Self { fixed: Some(name), ..self.part(name, content) }
     }
 
-    pub fn render(&self, view: &View) -> Markup {
+    pub fn render(&self, view: &View) -> Html {
         let stream = (self.live != Live::Never).then(|| {
             let page: String = byte_serialize(view.path.as_bytes()).collect();
             format!("/live?page={page}")
@@ -170,7 +170,7 @@ impl Page {
                         }
                     }
                     main #main data-live=[stream] data-assets=(assets::script_url()) tabindex="-1" {
-                        @for part in &self.parts { div id=(format!("part-{}", part.name)) { (maud::PreEscaped(&part.html)) } }
+                        @for part in &self.parts { div id=(format!("part-{}", part.name)) { (Html::from_already_escaped(part.html.clone())) } }
                     }
                     footer {
                         "Firesteel " (env!("CARGO_PKG_VERSION"))
@@ -183,7 +183,7 @@ impl Page {
         }
     }
 
-    fn navigation(&self, view: &View) -> Markup {
+    fn navigation(&self, view: &View) -> Html {
         // Nobody is led to what they may not use.
         let entries =
             NAVIGATION.iter().filter(|(_, links)| links[0].0 != Section::Sql || view.may(Access::Operate));
@@ -203,7 +203,7 @@ impl Page {
     }
 }
 
-fn role(role: Role) -> Markup {
+fn role(role: Role) -> Html {
     match role {
         Role::Leader => mark("good", "●", "leader"),
         Role::Follower => mark("quiet", "○", "follower"),
@@ -212,11 +212,11 @@ fn role(role: Role) -> Markup {
 }
 
 /// Icon, word and colour: never colour alone.
-pub fn mark(tone: &str, icon: &str, word: &str) -> Markup {
+pub fn mark(tone: &str, icon: &str, word: &str) -> Html {
     html! { span.state.(tone) { span.icon aria-hidden="true" { (icon) } (word) } }
 }
 
-pub fn application_state(state: ApplicationState) -> Markup {
+pub fn application_state(state: ApplicationState) -> Html {
     let (tone, icon) = match state {
         ApplicationState::Waiting => ("wait", "◔"),
         ApplicationState::Running => ("run", "▶"),
@@ -227,7 +227,7 @@ pub fn application_state(state: ApplicationState) -> Markup {
     mark(tone, icon, &state.as_str().to_lowercase())
 }
 
-pub fn executor_state(state: ExecutorState) -> Markup {
+pub fn executor_state(state: ExecutorState) -> Html {
     let (tone, icon) = match state {
         ExecutorState::Launching => ("wait", "◔"),
         ExecutorState::Running => ("run", "▶"),
@@ -239,7 +239,7 @@ pub fn executor_state(state: ExecutorState) -> Markup {
     mark(tone, icon, &state.as_str().to_lowercase())
 }
 
-pub fn worker_status(status: WorkerStatus) -> Markup {
+pub fn worker_status(status: WorkerStatus) -> Html {
     let (tone, icon) = match status {
         WorkerStatus::Alive => ("good", "●"),
         WorkerStatus::Dead => ("bad", "✕"),
@@ -248,7 +248,7 @@ pub fn worker_status(status: WorkerStatus) -> Markup {
     mark(tone, icon, &status.as_str().to_lowercase())
 }
 
-pub fn task_state(state: TaskState) -> Markup {
+pub fn task_state(state: TaskState) -> Html {
     let (tone, icon, word) = match state {
         TaskState::Pending => ("quiet", "◌", "pending"),
         TaskState::Running => ("run", "▶", "running"),
@@ -260,7 +260,7 @@ pub fn task_state(state: TaskState) -> Markup {
 }
 
 /// Used of total as a bar. Drawn with attributes: the content security policy allows no inline style.
-pub fn bar(used: u64, total: u64, label: &str) -> Markup {
+pub fn bar(used: u64, total: u64, label: &str) -> Html {
     let percent = if total == 0 { 0.0 } else { (used as f64 / total as f64 * 100.0).min(100.0) };
     html! {
         svg.bar viewBox="0 0 100 6" preserveAspectRatio="none" role="img" aria-label=(label) {
@@ -271,7 +271,7 @@ pub fn bar(used: u64, total: u64, label: &str) -> Markup {
 }
 
 /// Parts of a whole, side by side: (class, number).
-pub fn parts_bar(parts: &[(&str, usize)], label: &str) -> Markup {
+pub fn parts_bar(parts: &[(&str, usize)], label: &str) -> Html {
     let total: usize = parts.iter().map(|(_, n)| n).sum();
     let scale = if total == 0 { 0.0 } else { 100.0 / total as f64 };
     let mut start = 0.0;
@@ -291,14 +291,14 @@ pub fn parts_bar(parts: &[(&str, usize)], label: &str) -> Markup {
     }
 }
 
-pub fn used_of(used: u64, total: u64) -> Markup {
+pub fn used_of(used: u64, total: u64) -> Html {
     html! {
         span.used { (used) " / " (total) }
         (bar(used, total, &format!("{used} of {} used", plural(total, "core"))))
     }
 }
 
-pub fn memory_used_of(used_mib: u64, total_mib: u64) -> Markup {
+pub fn memory_used_of(used_mib: u64, total_mib: u64) -> Html {
     let (used, total) = (MemorySize::from_mib(used_mib), MemorySize::from_mib(total_mib));
     html! {
         span.used { @if used_mib == 0 { "0" } @else { (used) } " / " (total) }
@@ -307,18 +307,18 @@ pub fn memory_used_of(used_mib: u64, total_mib: u64) -> Markup {
 }
 
 /// An application by its name, with its id below.
-pub fn application_link(id: &str, name: &str) -> Markup {
+pub fn application_link(id: &str, name: &str) -> Html {
     html! { a.name href=(format!("/app/{id}")) { (name) } div.id { code { (id) } } }
 }
 
 /// A command to copy: one click selects the whole of it.
-pub fn command(text: &str) -> Markup {
+pub fn command(text: &str) -> Html {
     html! { pre.command tabindex="0" { code { (text) } } }
 }
 
 /// The head of a table whose cells become labelled lines on narrow screens, under a caption for those who do not see it. A
 /// column whose name begins with `#` holds numbers; one without a name, what can be done.
-pub fn head(caption: &str, columns: &[&str]) -> Markup {
+pub fn head(caption: &str, columns: &[&str]) -> Html {
     html! {
         caption.hidden { (caption) }
         thead { tr {
@@ -333,22 +333,22 @@ pub fn head(caption: &str, columns: &[&str]) -> Markup {
     }
 }
 
-pub fn cell(label: &str, content: impl maud::Render) -> Markup {
+pub fn cell(label: &str, content: impl maud::ToHtml) -> Html {
     html! { td data-label=(label) { (content) } }
 }
 
 /// A cell with a number or a time, set to the right.
-pub fn number_cell(label: &str, content: impl maud::Render) -> Markup {
+pub fn number_cell(label: &str, content: impl maud::ToHtml) -> Html {
     html! { td.number data-label=(label) { (content) } }
 }
 
 /// A term and what it is, in a `dl.facts`.
-pub fn fact(term: &str, value: impl maud::Render) -> Markup {
+pub fn fact(term: &str, value: impl maud::ToHtml) -> Html {
     html! { div { dt { (term) } dd { (value) } } }
 }
 
 /// The way from the overview to this page.
-pub fn path(steps: &[(String, String)], here: &str) -> Markup {
+pub fn path(steps: &[(String, String)], here: &str) -> Html {
     html! {
         nav.path aria-label="Path" {
             a href="/" { "Overview" } " / "
@@ -359,13 +359,7 @@ pub fn path(steps: &[(String, String)], here: &str) -> Markup {
 }
 
 /// A way through a long table. `link` makes the address of a page.
-pub fn pager(
-    page: usize,
-    per_page: usize,
-    total: usize,
-    what: &str,
-    link: impl Fn(usize) -> String,
-) -> Markup {
+pub fn pager(page: usize, per_page: usize, total: usize, what: &str, link: impl Fn(usize) -> String) -> Html {
     let pages = total.div_ceil(per_page).max(1);
     let page = page.min(pages - 1);
     let (first, last) = (page * per_page + 1, ((page + 1) * per_page).min(total));

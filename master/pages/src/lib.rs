@@ -6,7 +6,6 @@ pub mod api;
 mod application;
 mod applications;
 pub mod assets;
-mod by_job_id;
 mod console;
 mod curve;
 mod environment;
@@ -49,7 +48,7 @@ use axum::Router;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts as RequestParts;
 use axum::http::{Method, StatusCode};
-use axum::response::{Html, IntoResponse, Redirect, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use firesteel_common::{ApplicationId, MasterUrl};
 use firesteel_master_core::{Application, ClusterState, Reasons};
@@ -65,7 +64,7 @@ use firesteel_proto::v1::Progress;
 use firesteel_security::OwnCertificate;
 use layout::{Live, Page, Role, Section};
 use live::Picture;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::convert::Infallible;
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
@@ -165,9 +164,6 @@ fn pages(context: &WebContext) -> Router<WebContext> {
         .route("/app/{id}/statement/{number}/stage/{stage}", get(stage::page))
         .route("/app/{id}/statement/{number}/stage/{stage}/task/{task}", get(task::page))
         .route("/app/{id}/log/{process}", get(logs::page))
-        .route("/app/{id}/job/{job}", get(by_job_id::statement))
-        .route("/app/{id}/job/{job}/stage/{stage}", get(by_job_id::stage))
-        .route("/app/{id}/job/{job}/stage/{stage}/task/{task}", get(by_job_id::task))
         .route(
             "/sql/{id}/{number}/{format}",
             get(console::download::file).layer(axum::Extension(live::Slots::default())),
@@ -393,12 +389,12 @@ impl View {
         }
     }
 
-    fn not_found(&self, title: &str, text: &Markup) -> Response {
+    fn not_found(&self, title: &str, text: &Html) -> Response {
         self.message(StatusCode::NOT_FOUND, title, text)
     }
 
     /// A page that only says something.
-    fn message(&self, status: StatusCode, title: &str, text: &Markup) -> Response {
+    fn message(&self, status: StatusCode, title: &str, text: &Html) -> Response {
         let body = html! { section.card { h1 { (title) } (text) p { a href="/" { "To the overview" } } } };
         let page = Page::new(title, Section::None, Live::Never).part("message", &body);
         (status, self.page(page)).into_response()
@@ -406,7 +402,7 @@ impl View {
 
     fn page(&self, page: Page) -> Response {
         let text = page.render(self).into_string();
-        let mut response = Html(text).into_response();
+        let mut response = axum::response::Html(text).into_response();
         if page.live != Live::Never {
             let settled = page.live == Live::Settled;
             let parts = page.parts.into_iter().filter(|part| page.fixed != Some(part.name)).collect();
@@ -416,7 +412,7 @@ impl View {
     }
 
     /// Heartbeats and progress come to the leader alone.
-    fn role_notice(&self) -> Markup {
+    fn role_notice(&self) -> Html {
         html! {
             @match self.role() {
                 Role::Leader => {},

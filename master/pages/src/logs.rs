@@ -16,7 +16,7 @@ use firesteel_master_core::Application;
 use firesteel_master_node::services;
 use firesteel_master_node::services::logs::{Source, Wanted, relay};
 use firesteel_proto::v1;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use serde_json::json;
 use std::convert::Infallible;
@@ -192,7 +192,7 @@ async fn tail(log: &Log, view: &View, stream: Stream, tail_bytes: u64) -> Result
 }
 
 /// What the driver of an application has written to its standard output: its result, or the beginning of it.
-pub async fn result(view: &View, app: &Arc<Application>) -> Markup {
+pub async fn result(view: &View, app: &Arc<Application>) -> Html {
     let Some((attempt, _)) = app.driver() else {
         return html! { p.note { "There is none yet." } };
     };
@@ -306,7 +306,7 @@ pub async fn page(
     Ok(view.page(page))
 }
 
-fn heading(view: &View, log: &Log, asked: &Asked) -> Markup {
+fn heading(view: &View, log: &Log, asked: &Asked) -> Html {
     let steps = [
         ("/apps".to_owned(), "Applications".to_owned()),
         (application_path(&log.app.id), log.app.id.to_string()),
@@ -340,7 +340,7 @@ fn heading(view: &View, log: &Log, asked: &Asked) -> Markup {
     }
 }
 
-fn body(view: &View, log: &Log, asked: &Asked, tail: Result<Piece, Status>) -> Markup {
+fn body(view: &View, log: &Log, asked: &Asked, tail: Result<Piece, Status>) -> Html {
     let tail = match tail {
         Ok(tail) => tail,
         Err(error) => return html! { section.card { h2 { "The log cannot be shown" } (error_text(&error)) } },

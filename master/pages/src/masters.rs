@@ -5,7 +5,7 @@ use super::format::{moment, plural};
 use super::layout::{Live, Page, Section, cell, fact, head, mark, number_cell};
 use axum::response::Response;
 use firesteel_master_node::membership::alive;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeSet;
 
 pub async fn page(view: View) -> Response {
@@ -38,14 +38,14 @@ fn ids(view: &View) -> BTreeSet<u64> {
 }
 
 /// For the overview. Nothing for a lone master: there is nothing to compare.
-pub fn section(view: &View) -> Markup {
+pub fn section(view: &View) -> Html {
     let ids = ids(view);
     html! {
         @if ids.len() > 1 { section { h2 { "Masters " span.count { (ids.len()) } } (table(view)) } }
     }
 }
 
-fn table(view: &View) -> Markup {
+fn table(view: &View) -> Html {
     let members = &view.members;
     html! {
         table {
@@ -73,7 +73,7 @@ fn tolerance(view: &View) -> String {
     }
 }
 
-fn row(view: &View, id: u64) -> Markup {
+fn row(view: &View, id: u64) -> Html {
     let members = &view.members;
     let record = view.published.state.member(id);
     let me = id == members.member_id;

@@ -5,7 +5,7 @@ use super::format::bytes;
 use super::job::Found;
 use firesteel_common::words::rounded;
 use firesteel_proto::v1::{JobProgress, OperatorWork, StageProgress, StageWork};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Less is not worth a line.
 const HELD_BYTES_MIN: u64 = 1 << 20;
@@ -30,7 +30,7 @@ fn has_hot_key(work: &StageWork) -> bool {
     !work.frequent_key.is_empty() && work.frequent_key_rows >= work.max_task_received_rows / 4
 }
 
-pub fn findings(found: &Found, job: &JobProgress) -> Markup {
+pub fn findings(found: &Found, job: &JobProgress) -> Html {
     let stages = || job.stages.iter().filter_map(|stage| Some((stage, stage.work.as_ref()?)));
     let operators = || stages().flat_map(|(stage, work)| work.operators.iter().map(move |one| (stage, one)));
     let greatest = |figure: fn(&OperatorWork) -> u64, least: u64| {

@@ -12,7 +12,7 @@ use firesteel_master_node::access::Access;
 use firesteel_master_node::disks;
 use firesteel_proto::channel;
 use firesteel_security::{RENEW_DAYS, RENEW_WITHIN};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Applications on this page; all of them have pages of their own.
 const ACTIVE_SHOWN: usize = 50;
@@ -36,7 +36,7 @@ pub async fn page(view: View) -> Response {
     view.page(page)
 }
 
-fn tiles(view: &View) -> Markup {
+fn tiles(view: &View) -> Html {
     let state = &view.published.state;
     let capacity = Resources::total(state.alive_workers().map(|w| w.capacity));
     let used = Resources::total(state.alive_workers().map(|w| w.used));
@@ -76,7 +76,7 @@ fn tiles(view: &View) -> Markup {
 }
 
 /// The last hour, and where clients connect.
-fn trend(view: &View) -> Markup {
+fn trend(view: &View) -> Html {
     let state = &view.published.state;
     let peaks = peak_cores_by_minute(state.applications().map(|app| &**app), view.now_ms, 60);
     let points: Vec<_> =
@@ -140,7 +140,7 @@ fn excluded_workers(view: &View) -> impl Iterator<Item = Item> {
     })
 }
 
-fn needs_attention(view: &View) -> Markup {
+fn needs_attention(view: &View) -> Html {
     let mut items = attention(&view.published.state, view.why(), &view.members, view.now, view.now_ms);
     items.extend(renewal(view));
     items.extend(super::streams::attention::items(view));
@@ -187,7 +187,7 @@ fn start_worker(master_url: &str, security: bool) -> String {
 }
 
 /// How to go on from an empty cluster.
-fn begin(view: &View) -> Markup {
+fn begin(view: &View) -> Html {
     let state = &view.published.state;
     html! {
         @if state.alive_workers().next().is_none() {
@@ -209,7 +209,7 @@ fn begin(view: &View) -> Markup {
     }
 }
 
-fn active(view: &View) -> Markup {
+fn active(view: &View) -> Html {
     let total = view.published.state.active().count();
     let shown: Vec<_> = view.published.state.active().take(ACTIVE_SHOWN).cloned().collect();
     html! {
@@ -225,7 +225,7 @@ fn active(view: &View) -> Markup {
     }
 }
 
-fn finished(view: &View) -> Markup {
+fn finished(view: &View) -> Html {
     let total = view.published.state.finished().count();
     let shown: Vec<_> = view.published.state.finished().take(FINISHED_SHOWN).cloned().collect();
     html! {

@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use firesteel_common::queues::QueueSpec;
 use firesteel_master_node::access::Access;
 use firesteel_master_node::queues;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 use tonic::Status;
 
@@ -56,7 +56,7 @@ pub fn label(key: &str) -> &str {
 }
 
 /// The control follows from the words for what the setting may be.
-fn control(key: &str, value: Option<&str>) -> Markup {
+fn control(key: &str, value: Option<&str>) -> Html {
     let expected = QueueSpec::keys().find(|(known, _)| *known == key).map_or("", |(_, expected)| expected);
     html! {
         @if expected.starts_with("a whole number") { input type="number" name=(key) value=[value] title=(expected); }

@@ -9,7 +9,7 @@ use firesteel_common::Resources;
 use firesteel_common::queues::{QueueSpec, Quota};
 use firesteel_master_node::access::Access;
 use firesteel_proto::v1::QueueInfo;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -40,7 +40,7 @@ pub async fn page(view: View) -> Response {
     view.page(page)
 }
 
-fn row(queue: &QueueInfo, rules: &QueueSpec, capacity: Resources, may_edit: bool) -> Markup {
+fn row(queue: &QueueInfo, rules: &QueueSpec, capacity: Resources, may_edit: bool) -> Html {
     let (above, own) = queue.name.split_at(queue.name.rfind('.').map_or(0, |at| at + 1));
     let used = queue.used.map(Resources::from).unwrap_or_default();
     let mut users: Vec<_> = queue.used_by_user.iter().filter(|(_, used)| used.memory_mib > 0).collect();
@@ -71,13 +71,7 @@ fn row(queue: &QueueInfo, rules: &QueueSpec, capacity: Resources, may_edit: bool
 }
 
 /// What is used of the cluster's `total`. The guarantee is a line below the bar, and beyond the maximum the bar fades.
-fn gauge(
-    used: u64,
-    total: u64,
-    guaranteed: Option<u64>,
-    max: Option<u64>,
-    text: fn(u64) -> String,
-) -> Markup {
+fn gauge(used: u64, total: u64, guaranteed: Option<u64>, max: Option<u64>, text: fn(u64) -> String) -> Html {
     let width = |amount: u64| format!("{:.1}", (amount as f64 * 100.0 / total.max(1) as f64).min(100.0));
     let bounds = [
         guaranteed.map(|amount| format!("{} guaranteed", text(amount))),
@@ -96,7 +90,7 @@ fn gauge(
     }
 }
 
-fn waiting(view: &View) -> Markup {
+fn waiting(view: &View) -> Html {
     let (why, mut lines) = (view.why(), BTreeMap::<_, Vec<_>>::new());
     for app in view.published.state.active().filter(|app| why.reason(&app.id).is_some()) {
         lines.entry(app.queue()).or_default().push(app);

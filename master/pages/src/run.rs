@@ -11,7 +11,7 @@ use firesteel_master_core::Application;
 use firesteel_master_node::consumption::{Consumption, Sample};
 use firesteel_proto::progress::statement_number;
 use firesteel_proto::v1::{Progress, TaskState};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Of more, the longest are drawn: the others would be too thin to see.
@@ -21,7 +21,7 @@ const EXECUTORS_MAX: usize = 64;
 const COLOURS: u32 = 6;
 const NAMED_MAX: usize = 12;
 
-pub fn tasks(view: &View, app: &Application, progress: &Progress) -> Markup {
+pub fn tasks(view: &View, app: &Application, progress: &Progress) -> Html {
     let now_ms = app.ended_ms.unwrap_or(view.now_ms);
     let mut bars = Vec::new();
     for (job, stage) in progress
@@ -79,7 +79,7 @@ fn colour(job: u32) -> String {
     format!("c{}", job % COLOURS)
 }
 
-pub fn load(taken: &Consumption) -> Markup {
+pub fn load(taken: &Consumption) -> Html {
     let [first, _, _, ..] = taken.samples.as_slice() else { return html! {} };
     let points = |of: fn(&Sample) -> u64| {
         taken.samples.iter().map(|sample| (sample.at_ms as f64, of(sample) as f64)).collect::<Vec<_>>()
@@ -96,7 +96,7 @@ pub fn load(taken: &Consumption) -> Markup {
     }
 }
 
-pub fn cached(view: &View, app: &Application, progress: &Progress) -> Markup {
+pub fn cached(view: &View, app: &Application, progress: &Progress) -> Html {
     html! { @if !progress.cached.is_empty() && !app.state.is_final() {
         section #cached {
             h2 { "Cached tables " span.count { (progress.cached.len()) } }

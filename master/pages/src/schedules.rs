@@ -13,7 +13,7 @@ use firesteel_master_node::access::Access;
 use firesteel_master_node::owners::Owned;
 use firesteel_master_node::standing;
 use firesteel_proto::v1::StandingChange;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use url::form_urlencoded;
@@ -54,7 +54,7 @@ pub async fn page(view: View) -> Response {
     view.page(page)
 }
 
-fn row(view: &View, one: &Standing, runs: &[&Application]) -> Markup {
+fn row(view: &View, one: &Standing, runs: &[&Application]) -> Html {
     let name = &one.spec.name;
     let owns = |cluster| Owned::standing(one).check(cluster, &view.by.principal, "").is_ok();
     let may_change =

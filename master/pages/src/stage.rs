@@ -10,7 +10,7 @@ use super::{Answer, View, work};
 use axum::extract::{Path, Query};
 use firesteel_proto::progress::{statement_number, task_ms};
 use firesteel_proto::v1::{JobProgress, StageProgress, TaskProgress, TaskState};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -83,7 +83,7 @@ pub async fn page(
     Ok(view.page(page))
 }
 
-fn heading(view: &View, found: &Found, job: &JobProgress, stage: &StageProgress) -> Markup {
+fn heading(view: &View, found: &Found, job: &JobProgress, stage: &StageProgress) -> Html {
     let mut steps = found.steps();
     steps.push(job_step(found, job));
     html! {
@@ -113,7 +113,7 @@ fn heading(view: &View, found: &Found, job: &JobProgress, stage: &StageProgress)
 }
 
 /// How the tasks' times lie, and who is behind.
-fn skew_strip(view: &View, found: &Found, job: &JobProgress, stage: &StageProgress) -> Markup {
+fn skew_strip(view: &View, found: &Found, job: &JobProgress, stage: &StageProgress) -> Html {
     let Some(skew) = skew(stage, found.now_ms) else { return html! {} };
     let by_index: BTreeMap<u32, &TaskProgress> = stage.tasks.iter().map(|task| (task.index, task)).collect();
     html! {
@@ -145,7 +145,7 @@ fn skew_strip(view: &View, found: &Found, job: &JobProgress, stage: &StageProgre
     }
 }
 
-fn strip(skew: &Skew) -> Markup {
+fn strip(skew: &Skew) -> Html {
     let most = skew.histogram.iter().copied().max().unwrap_or(0).max(1);
     let step = 100.0 / skew.histogram.len().max(1) as f64;
     let place = |ms: u64| ms as f64 / skew.max_ms.max(1) as f64 * 100.0;
@@ -176,7 +176,7 @@ fn strip(skew: &Skew) -> Markup {
 }
 
 /// When each task ran, executor by executor.
-fn times(view: &View, found: &Found, stage: &StageProgress) -> Markup {
+fn times(view: &View, found: &Found, stage: &StageProgress) -> Html {
     let rows = by_executor(stage, found.now_ms, BARS_MAX);
     let spans = rows.values().flat_map(|(bars, _)| bars).map(|bar| (bar.from_ms, bar.to_ms));
     let Some(scale) = Scale::over(spans) else { return html! {} };
@@ -219,7 +219,7 @@ fn tone(state: TaskState) -> &'static str {
     }
 }
 
-fn form(found: &Found, job: &JobProgress, stage: &StageProgress, shown: &Shown) -> Markup {
+fn form(found: &Found, job: &JobProgress, stage: &StageProgress, shown: &Shown) -> Html {
     html! {
         h2.later { "Tasks " span.count { (count(stage.tasks.len() as u64)) } }
         form.filter method="get" action=(stage_path(&found.app, job.id, stage.id)) {
@@ -239,7 +239,7 @@ fn form(found: &Found, job: &JobProgress, stage: &StageProgress, shown: &Shown) 
     }
 }
 
-fn tasks(view: &View, found: &Found, job: &JobProgress, stage: &StageProgress, shown: &Shown) -> Markup {
+fn tasks(view: &View, found: &Found, job: &JobProgress, stage: &StageProgress, shown: &Shown) -> Html {
     let wanted = STATES.iter().find(|(_, name)| *name == shown.state).map(|(state, _)| *state);
     let mut tasks: Vec<&TaskProgress> =
         stage.tasks.iter().filter(|task| wanted.is_none_or(|state| task.state() == state)).collect();
@@ -277,7 +277,7 @@ fn task_row(
     job: &JobProgress,
     stage: &StageProgress,
     task: &TaskProgress,
-) -> Markup {
+) -> Html {
     let placed = task.state() != TaskState::Pending;
     html! {
         tr id=(format!("task-{}", task.index)) {

@@ -8,7 +8,7 @@ use super::work;
 use firesteel_common::words::rounded;
 use firesteel_proto::progress::{scanned, stage_done};
 use firesteel_proto::v1::{JobProgress, StageProgress};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const NODE_WIDTH: usize = 268;
 const NODE_HEIGHT: usize = 112;
@@ -18,7 +18,7 @@ const LINE_CHARS: usize = 36;
 /// So many layers fit side by side. A deeper graph runs downwards, as pages scroll.
 const LAYERS_ACROSS: usize = 4;
 
-pub fn section(found: &Found, job: &JobProgress) -> Markup {
+pub fn section(found: &Found, job: &JobProgress) -> Html {
     let Some(graph) = layout(job) else { return html! {} };
     let (across, down) =
         if runs_across(&graph) { (graph.rows, graph.columns) } else { (graph.columns, graph.rows) };
@@ -57,7 +57,7 @@ fn corner(graph: &Graph, node: Node) -> (usize, usize) {
     (across * (NODE_WIDTH + GAP) + MARGIN, down * (NODE_HEIGHT + GAP) + MARGIN)
 }
 
-fn edge(graph: &Graph, from: usize, to: usize) -> Markup {
+fn edge(graph: &Graph, from: usize, to: usize) -> Html {
     let (Some(from), Some(to)) = (graph.nodes.get(from), graph.nodes.get(to)) else { return html! {} };
     let ((x1, y1), (x2, y2)) = (corner(graph, *from), corner(graph, *to));
     let line = if runs_across(graph) {
@@ -72,7 +72,7 @@ fn edge(graph: &Graph, from: usize, to: usize) -> Markup {
     html! { path.edge d=(line) {} }
 }
 
-fn node_box(job: &JobProgress, stage: &StageProgress, (x, y): (usize, usize), whole_ms: u64) -> Markup {
+fn node_box(job: &JobProgress, stage: &StageProgress, (x, y): (usize, usize), whole_ms: u64) -> Html {
     let (done, total) = stage_done(stage);
     let (left, right, track) = (x + 10, x + NODE_WIDTH - 10, NODE_WIDTH - 20);
     let width = work::permille(stage) as f64 / 1000.0 * track as f64;

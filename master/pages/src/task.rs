@@ -8,7 +8,7 @@ use super::stage::{rows, running, size};
 use super::{Answer, View, application_path};
 use axum::extract::Path;
 use firesteel_proto::v1::{AttemptProgress, TaskProgress, TaskState};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub async fn page(view: View, Path((id, job, stage, task)): Path<(String, u64, u32, u32)>) -> Answer {
     let found = Found::job(&view, &id, job, &format!("/statement/{job}/stage/{stage}/task/{task}"))?;
@@ -38,7 +38,7 @@ fn moment_text(ms: u64) -> String {
     if ms == 0 { "–".to_owned() } else { utc_time(ms) }
 }
 
-fn facts(view: &View, found: &Found, task: &TaskProgress) -> Markup {
+fn facts(view: &View, found: &Found, task: &TaskProgress) -> Html {
     html! {
         dl.facts {
             (fact("Partition", task.index))
@@ -54,7 +54,7 @@ fn facts(view: &View, found: &Found, task: &TaskProgress) -> Markup {
     }
 }
 
-fn executor(view: &View, found: &Found, number: u32) -> Markup {
+fn executor(view: &View, found: &Found, number: u32) -> Html {
     html! {
         a href=(format!("{}/log/executor-{number}", application_path(&found.app.id))) { "executor " (number) }
         @if let Some(host) = executor_host(view, &found.app, number) { " on " (host) }
@@ -62,7 +62,7 @@ fn executor(view: &View, found: &Found, number: u32) -> Markup {
 }
 
 /// All of them, the oldest first; of a task that needed only one, that one.
-fn attempts(view: &View, found: &Found, task: &TaskProgress) -> Markup {
+fn attempts(view: &View, found: &Found, task: &TaskProgress) -> Html {
     let only = AttemptProgress {
         state: task.state,
         executor: task.executor,

@@ -10,7 +10,7 @@ use axum::response::IntoResponse;
 use firesteel_master_core::UsageBy;
 use firesteel_master_node::billing;
 use firesteel_proto::v1::UsageRow;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 const PER_PAGE: usize = 200;
@@ -104,7 +104,7 @@ pub async fn page(view: View, Query(shown): Query<Shown>) -> Answer {
     Ok(view.page(page))
 }
 
-fn table(by: Grouping, lines: &[UsageRow], all: &[UsageRow]) -> Markup {
+fn table(by: Grouping, lines: &[UsageRow], all: &[UsageRow]) -> Html {
     let first = match by {
         Grouping::User => "User",
         Grouping::Queue => "Queue",
@@ -135,7 +135,7 @@ fn table(by: Grouping, lines: &[UsageRow], all: &[UsageRow]) -> Markup {
     }
 }
 
-fn key(by: Grouping, line: &UsageRow) -> Markup {
+fn key(by: Grouping, line: &UsageRow) -> Html {
     html! {
         @if by == Grouping::Application {
             (application_link(&line.key, &line.name))

@@ -7,7 +7,7 @@ use super::layout::{bar, cell, head, number_cell};
 use firesteel_common::words::rounded;
 use firesteel_proto::progress::{scanned, stage_done};
 use firesteel_proto::v1::{JobProgress, StageProgress};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const OPERATORS_SHOWN: usize = 500;
 const DEPTH_SHOWN: u32 = 12;
@@ -20,7 +20,7 @@ pub fn permille(stage: &StageProgress) -> u64 {
     (done * 1000 / total.max(1)).max(stage.work.as_ref().map_or(0, |work| work.permille.into())).min(1000)
 }
 
-pub fn stage_progress(stage: &StageProgress) -> Markup {
+pub fn stage_progress(stage: &StageProgress) -> Html {
     tasks_bar(std::iter::once(stage), Some(permille(stage)))
 }
 
@@ -31,7 +31,7 @@ pub fn written_rows(job: &JobProgress, stage: &StageProgress) -> Option<u64> {
 }
 
 /// From tables and from other stages.
-pub fn input(stage: &StageProgress) -> Markup {
+pub fn input(stage: &StageProgress) -> Html {
     let (scanned, received) =
         (scanned(&stage.work).texts(), stage.work.as_ref().map_or(0, |work| work.received_rows));
     html! {
@@ -41,7 +41,7 @@ pub fn input(stage: &StageProgress) -> Markup {
 }
 
 /// The result's stage first, and each operator above its inputs.
-pub fn operators(found: &Found, job: &JobProgress, stages: &[StageProgress]) -> Markup {
+pub fn operators(found: &Found, job: &JobProgress, stages: &[StageProgress]) -> Html {
     let all = stages.iter().rev().flat_map(|stage| {
         stage.work.iter().flat_map(|work| work.operators.iter().enumerate()).map(move |one| (stage, one))
     });

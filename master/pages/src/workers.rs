@@ -12,7 +12,7 @@ use axum::response::Response;
 use firesteel_common::{ExecutorId, ExecutorState, ProcessId, WorkerId};
 use firesteel_master_core::{Process, Worker, shuffle_workers};
 use firesteel_master_node::access::Access;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -51,7 +51,7 @@ fn sorted(view: &View) -> Vec<&Arc<Worker>> {
 }
 
 /// For the overview: the first of them.
-pub fn section(view: &View, shown: usize) -> Markup {
+pub fn section(view: &View, shown: usize) -> Html {
     let all = sorted(view);
     html! {
         @if !all.is_empty() {
@@ -64,7 +64,7 @@ pub fn section(view: &View, shown: usize) -> Markup {
     }
 }
 
-fn table(view: &View, workers: &[&Arc<Worker>]) -> Markup {
+fn table(view: &View, workers: &[&Arc<Worker>]) -> Html {
     html! {
         table {
             (head("Workers", &["Worker", "Host", "State", "Cores", "Memory", "Sandbox", "#Last heartbeat"]))
@@ -73,7 +73,7 @@ fn table(view: &View, workers: &[&Arc<Worker>]) -> Markup {
     }
 }
 
-fn row(view: &View, worker: &Worker) -> Markup {
+fn row(view: &View, worker: &Worker) -> Html {
     let capacity = worker.capacity;
     html! {
         tr.gone[!worker.is_alive()] id=(worker.id) {
@@ -92,7 +92,7 @@ fn equipment(worker: &Worker) -> String {
     firesteel_proto::v1::Equipment::from(&worker.equipment).in_words()
 }
 
-fn state(view: &View, worker: &Worker) -> Markup {
+fn state(view: &View, worker: &Worker) -> Html {
     html! {
         (worker_status(worker.status))
         @if worker.is_alive() && worker.draining { " " (mark("warn", "◐", "draining")) }
@@ -101,7 +101,7 @@ fn state(view: &View, worker: &Worker) -> Markup {
     }
 }
 
-fn heartbeat(view: &View, worker: &Worker) -> Markup {
+fn heartbeat(view: &View, worker: &Worker) -> Html {
     let signs = view.soft.worker(&worker.id).filter(|signs| signs.incarnation == worker.incarnation);
     html! {
         @if let Some(signs) = signs {
@@ -114,7 +114,7 @@ fn heartbeat(view: &View, worker: &Worker) -> Markup {
 }
 
 /// One word. Without any isolation it stands out.
-fn sandbox_word(view: &View, id: &WorkerId) -> Markup {
+fn sandbox_word(view: &View, id: &WorkerId) -> Html {
     html! {
         @match view.soft.sandbox(id) {
             None => span.quiet { "not told" },
@@ -143,7 +143,7 @@ pub fn find(view: &View, id: &str) -> Option<Arc<Worker>> {
     view.published.state.worker(&id.parse().ok()?).cloned()
 }
 
-fn heading(view: &View, worker: &Worker) -> Markup {
+fn heading(view: &View, worker: &Worker) -> Html {
     let at = format!("/worker/{}", worker.id);
     html! {
         (path(&[("/workers".into(), "Workers".into())], worker.id.as_str()))
@@ -161,7 +161,7 @@ fn heading(view: &View, worker: &Worker) -> Markup {
     }
 }
 
-fn facts(view: &View, worker: &Worker) -> Markup {
+fn facts(view: &View, worker: &Worker) -> Html {
     let signs = view.soft.worker(&worker.id).filter(|signs| signs.incarnation == worker.incarnation);
     html! {
         dl.facts {
@@ -194,7 +194,7 @@ fn facts(view: &View, worker: &Worker) -> Markup {
     }
 }
 
-fn processes(view: &View, worker: &Worker) -> Markup {
+fn processes(view: &View, worker: &Worker) -> Html {
     let state = &view.published.state;
     let live: Vec<_> = worker
         .live
@@ -235,7 +235,7 @@ fn processes(view: &View, worker: &Worker) -> Markup {
 }
 
 /// What ended because this worker was gone.
-fn lost(view: &View, worker: &Worker) -> Markup {
+fn lost(view: &View, worker: &Worker) -> Html {
     let here = |process: &Process| process.worker == worker.id && process.state == ExecutorState::Lost;
     let mut lost = Vec::new();
     for app in view.published.state.applications() {
@@ -261,7 +261,7 @@ fn lost(view: &View, worker: &Worker) -> Markup {
     }
 }
 
-fn sandbox(view: &View, worker: &Worker) -> Markup {
+fn sandbox(view: &View, worker: &Worker) -> Html {
     html! {
         section {
             h2 { "Sandbox" }
@@ -288,7 +288,7 @@ fn sandbox(view: &View, worker: &Worker) -> Markup {
     }
 }
 
-fn map_outputs(view: &View, worker: &Worker) -> Markup {
+fn map_outputs(view: &View, worker: &Worker) -> Html {
     let tenants: Vec<_> =
         view.published.state.active().filter(|app| shuffle_workers(app).contains(&worker.id)).collect();
     if tenants.is_empty() {

@@ -179,7 +179,7 @@ pub fn progress(now_ms: u64, statement: &str) -> Progress {
     ];
     let first = JobProgress {
         id: 0,
-        description: "CREATE EXTERNAL TABLE lineitem".into(),
+        description: "CREATE TEMPORARY VIEW lineitem".into(),
         state: TaskState::Succeeded.into(),
         started_ms: now_ms,
         ended_ms: now_ms + 40,

@@ -188,11 +188,6 @@ async fn an_application_page_shows_why_executors_jobs_and_tasks() {
         assert_eq!(page.status, StatusCode::NOT_FOUND, "{missing}");
         page.has(&[text]);
     }
-    for below in ["", "/stage/2?sort=bytes", "/stage/2/task/7"] {
-        let by_job_id = cluster.get(&format!("{path}/job/3{below}")).await;
-        assert_eq!(by_job_id.status, StatusCode::OK, "{below}");
-        by_job_id.has(&["Statement 4"]);
-    }
     let odd = cluster.get(&format!("{path}/statement/x")).await;
     assert_eq!(odd.status, StatusCode::BAD_REQUEST);
 }

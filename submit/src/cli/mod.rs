@@ -1,6 +1,7 @@
 //! The command line: names and shapes only. What the values mean together is decided in `settings`.
 
 mod commands;
+mod name_defaults;
 mod submission;
 mod syncs;
 mod values;
@@ -9,11 +10,10 @@ pub use commands::{
     Command, ConfigCommand, ListFormat, MastersCommand, QueuesCommand, StandingCommand, UsageByArg,
     UsageFormat, WorkersCommand,
 };
+pub use name_defaults::{ClusterMode, DefaultMaster, NameDefaults};
 pub use submission::{DeployModeArg, OwnModule, ResultFormat, Submission, is_built_in};
 pub use syncs::{SourceCommand, SyncCommand};
 
-use crate::commands::spark::application_id;
-use crate::spark_commands::SparkCommand;
 use clap::parser::ValueSource;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, ValueEnum};
 use std::ffi::OsString;
@@ -154,25 +154,6 @@ pub fn parse_with(definition: clap::Command, mut args: Vec<OsString>) -> Result<
         cli.command = Some(Command::Status { id, output, watch: false });
     }
     Ok(cli)
-}
-
-/// What a command line means under one of Spark's names.
-pub fn as_spark_command(mut cli: Cli, command: SparkCommand) -> Cli {
-    let submission = &mut cli.submission;
-    submission.spark_command = Some(command);
-    match command {
-        SparkCommand::Sql => submission.shell = submission.words.is_empty() && submission.execute.is_none(),
-        SparkCommand::PySpark => submission.python_shell = true,
-        SparkCommand::Submit | SparkCommand::ScalaShell => {}
-    }
-    cli.command = match cli.command {
-        Some(Command::Status { id, .. }) => Some(Command::DriverStatus { id }),
-        Some(Command::Kill { ids, .. }) => {
-            Some(Command::Kill { ids: ids.iter().map(|id| application_id(id)).collect(), yes: true })
-        }
-        other => other,
-    };
-    cli
 }
 
 /// clap colours its own errors before `--color` has been parsed, so the option is looked for by hand.

@@ -1,10 +1,10 @@
 //! What only a submission takes. The settings that have flags of their own are described where every setting is.
 
 use super::values::{parse_duration, parse_key, parse_start};
+use super::{ClusterMode, NameDefaults};
 use crate::containers::DriverContainer;
 use crate::exit::Failure;
 use crate::file_uris;
-use crate::spark_commands::SparkCommand;
 use clap::{Args, ValueEnum};
 use firesteel_common::ApplicationKind;
 use firesteel_common::MemorySize;
@@ -54,18 +54,15 @@ pub struct Submission {
     /// `submit shell`
     #[arg(skip)]
     pub python_shell: bool,
+    /// `spark-shell`
+    #[arg(skip)]
+    pub scala_shell: bool,
     /// `firesteel compare` and `check`
     #[arg(skip)]
     pub own_module: Option<OwnModule>,
-    /// The name that the program was started under, if it is one of Spark's.
+    /// Those of the name that the program was started under.
     #[arg(skip)]
-    pub spark_command: Option<SparkCommand>,
-    /// Whether it was started as `firesteel`.
-    #[arg(skip)]
-    pub is_one_command: bool,
-    /// Whether it is submitted to a real YARN, for which `YARN_CONF_DIR` counts.
-    #[arg(skip)]
-    pub is_for_yarn: bool,
+    pub defaults: NameDefaults,
     /// Set where this is the driver of an application in cluster mode on Kubernetes or YARN.
     #[arg(skip)]
     pub container: Option<DriverContainer>,
@@ -86,8 +83,8 @@ pub struct Submission {
     #[arg(long, value_name = "PATH")]
     pub python: Option<String>,
 
-    /// The SQL that the script is written in: firesteel or spark [default: firesteel]
-    #[arg(long, value_name = "NAME")]
+    /// The SQL of scripts, which is always spark
+    #[arg(long, value_name = "NAME", hide = true)]
     pub dialect: Option<String>,
     #[arg(long, value_name = "MODE", hide_possible_values = true, help = DEPLOY_MODE.about.help())]
     pub deploy_mode: Option<DeployModeArg>,
@@ -156,11 +153,6 @@ pub struct Submission {
 }
 
 impl Submission {
-    /// Whether it reads the variable `MASTER`, and needs no master.
-    pub fn follows_spark(&self) -> bool {
-        self.spark_command.is_some() || self.is_one_command
-    }
-
     /// Gives the script and each entry of `--files`, `--py-files` and `--archives` to `replace`, which may return another.
     pub fn map_files(&mut self, mut replace: impl FnMut(&str) -> Option<String>) {
         let main = self.words.first_mut().into_iter();
@@ -180,21 +172,24 @@ impl Submission {
 
     /// Spark's `file:` and `local:` before the paths of files that this machine has.
     pub fn resolve_file_uris(&mut self) {
+        let is_sent = self.defaults.sends_local_uris;
         if let Some(main) = self.words.first_mut() {
-            *main = file_uris::resolved(Path::new(main), Path::exists).into();
+            *main = file_uris::resolved(Path::new(main), |path| is_sent && path.exists()).into();
         }
         for file in self.files.iter_mut().chain(&mut self.py_files) {
-            *file = file_uris::resolved(file, Path::is_file);
+            *file = file_uris::resolved(file, |path| is_sent && path.is_file());
         }
         for archive in &mut self.archives {
             *archive = file_uris::resolved(Path::new(archive), Path::is_file).display().to_string();
         }
     }
 
-    /// Whether it is PySpark's shell, a Python's own driver or `spark-sql`, which have no cluster mode.
+    /// Whether it is a shell, a Python's own driver or `spark-sql`, which have no cluster mode.
     pub fn is_attended(&self) -> bool {
-        let is_sparks = self.spark_command.is_some_and(|command| command != SparkCommand::Submit);
-        is_sparks || self.python_shell || self.words == [crate::application::GATEWAY]
+        self.defaults.cluster_mode == ClusterMode::Refused
+            || self.shell
+            || self.python_shell
+            || self.words == [crate::application::GATEWAY]
     }
 
     pub fn is_jar(&self) -> bool {

@@ -192,7 +192,7 @@ fn options(file: &Path) -> Result<String, Failure> {
     let option = |said: &firesteel_common::settings::Property| {
         format!("{} = {}", quoted_text(&said.key), quoted_text(&said.value))
     };
-    Ok(crate::read_properties(file)?.iter().map(option).collect::<Vec<_>>().join(", "))
+    Ok(crate::setting_files::read_properties(file)?.iter().map(option).collect::<Vec<_>>().join(", "))
 }
 
 impl SourceCommand {

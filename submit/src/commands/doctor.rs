@@ -3,14 +3,14 @@
 use super::{masters, workers};
 use crate::display::{self, duration, now_ms, one_line, plural};
 use crate::exit::{Exit, Failure};
-use crate::master::Cluster;
+use crate::master::{Cluster, client};
 use crate::output::print;
 use crate::run::{Use, add_aws, engine_call, kerberos};
 use crate::security::Security;
 use firesteel_common::MasterUrl;
 use firesteel_common::store_check::{Finding, Verdict};
 use firesteel_proto::channel::authority;
-use firesteel_proto::v1::{DiskSpace, ListMembersResponse, WorkerInfo};
+use firesteel_proto::v1::{DiskSpace, ListMembersResponse, ListStandingRequest, WorkerInfo};
 use firesteel_security::{ClientTls, EXPIRED, RENEW_DAYS, RENEW_WITHIN, refusal};
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
@@ -52,6 +52,7 @@ pub async fn run(cluster: &Cluster, url: &MasterUrl, security: &Security) -> Res
     }
     if any_master {
         masters_and_workers(cluster, security, &mut checks).await;
+        checks.extend(old_dialect_schedules(cluster).await);
     }
     report(checks)
 }
@@ -172,7 +173,7 @@ fn owners(members: &ListMembersResponse) -> Outcome {
     };
     Outcome::Warning(
         risk.to_owned(),
-        "firesteel-master owners DIR all, and copy what it names to each master; all must have 0.4",
+        "firesteel-master owners DIR all, and copy what it names to each master",
     )
 }
 
@@ -214,6 +215,21 @@ fn grants(warehouse: &str, workers: &[&WorkerInfo]) -> Outcome {
         false => "; the warehouse is not on this machine, so who else can enter it is not checked",
     };
     Outcome::Good(format!("sandboxes hide the tables that exist when an application starts{unseen}"))
+}
+
+/// One finding for each standing application whose runs all fail. `masters_and_workers` reports masters that do not answer.
+async fn old_dialect_schedules(cluster: &Cluster) -> Vec<Check> {
+    let list = async |leader| client(&leader).list_standing(ListStandingRequest {}).await;
+    let standing = cluster.request(list).await.map(|answer| answer.into_inner().standing).unwrap_or_default();
+
+    let check = |name: &str| Check {
+        what: one_line(&format!("standing application {name}")),
+        outcome: Outcome::Bad(
+            "its script is in the dialect `firesteel`, which is gone".to_owned(),
+            "adapt it by the upgrade note \"One SQL\" in CHANGELOG.md, and submit it again with the same --name",
+        ),
+    };
+    standing.iter().filter(|one| one.has_old_dialect).map(|one| check(&one.name)).collect()
 }
 
 fn disk_space(disk: &DiskSpace) -> Outcome {

@@ -4,7 +4,7 @@ use super::current;
 use crate::exit::{Exit, Failure};
 use crate::master::Cluster;
 use crate::output::print;
-use crate::spark_commands::SparkCommand;
+use crate::spark_commands;
 use firesteel_common::ApplicationId;
 use firesteel_proto::json::submission_text;
 use firesteel_proto::v1::ApplicationState;
@@ -16,7 +16,7 @@ pub fn link(directory: Option<PathBuf>) -> Result<Exit, Failure> {
     let submit = std::env::current_exe()?;
     let directory = directory.unwrap_or_else(|| submit.parent().map(Path::to_owned).unwrap_or_default());
     let mut taken = Vec::new();
-    for name in SparkCommand::NAMES.into_iter().chain([SparkCommand::SCALA_SHELL]) {
+    for name in spark_commands::NAMES.into_iter().chain([spark_commands::SCALA_SHELL]) {
         let link = directory.join(name);
         let cannot =
             |error| Failure::new(Exit::ApplicationFailed, format!("cannot make {}: {error}", link.display()));
@@ -27,7 +27,7 @@ pub fn link(directory: Option<PathBuf>) -> Result<Exit, Failure> {
         }
         match link.canonicalize().is_ok_and(|target| target == submit) {
             true => print(&format!("{}\n", link.display()))?,
-            false if name == SparkCommand::SCALA_SHELL => {}
+            false if name == spark_commands::SCALA_SHELL => {}
             false => taken.push(name),
         }
     }

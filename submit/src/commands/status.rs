@@ -146,18 +146,12 @@ fn render(status: &ApplicationStatus, now_ms: u64) -> String {
         let running = executor_counts(status).0;
         field("executors", format!("{running} of {}{each}", status.executor_target));
     }
-    for (progress, job) in
-        status.progress.iter().flat_map(|progress| progress.jobs.iter().map(move |job| (progress, job)))
-    {
+    for job in status.progress.iter().flat_map(|progress| &progress.jobs) {
         if job.forecast.is_some() && status.state() == ApplicationState::Running {
             field(
                 "progress",
-                crate::progress::running_job(
-                    format!("statement {}", statement_number(job.id)),
-                    job,
-                    progress.at_ms,
-                )
-                .join(" · "),
+                crate::progress::running_job(format!("statement {}", statement_number(job.id)), job)
+                    .join(" · "),
             );
         }
     }

@@ -14,7 +14,6 @@ use firesteel_proto::json::cell_text;
 use firesteel_proto::v1::{SyncAnswer, SyncStatementsRequest};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use tonic::Code;
 
 pub fn format_of(flags: &Submission) -> Result<ListFormat, Failure> {
     match flags.output {
@@ -76,21 +75,14 @@ pub async fn run(
     {
         sources.aws.clear();
     }
-    (flags.dialect, flags.deploy_mode) = (Some("spark".to_owned()), Some(crate::cli::DeployModeArg::Cluster));
+    flags.deploy_mode = Some(crate::cli::DeployModeArg::Cluster);
     let request = SyncStatementsRequest {
         script,
         user: crate::user::name(),
         conf: conf(&common, &flags, &sources)?,
         is_dry_run: flags.dry_run,
     };
-    let ask = async |leader| {
-        client(&leader).run_sync_statements(request.clone()).await.map_err(|status| match status.code() {
-            Code::Unimplemented => {
-                tonic::Status::failed_precondition("this master knows no syncs\nhint: upgrade the masters")
-            }
-            _ => status,
-        })
-    };
+    let ask = async |leader| client(&leader).run_sync_statements(request.clone()).await;
     let response =
         cluster.request(ask).await.map_err(|error| error.failure("run the statement"))?.into_inner();
     response.answers.iter().try_for_each(|answer| print(&shown(answer, format)))?;

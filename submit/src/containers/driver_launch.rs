@@ -9,7 +9,7 @@ use crate::exit::Failure;
 use crate::file_uris;
 use crate::remote_files::{Layout, without_alias};
 use crate::store_files::is_url;
-use firesteel_common::settings::{self, DIALECT};
+use firesteel_common::settings;
 use firesteel_common::{hadoop, property_line};
 use firesteel_managers::kubernetes::PROPERTIES_FILE;
 use std::collections::BTreeMap;
@@ -119,7 +119,6 @@ impl DriverLaunch {
     pub fn add_settings(
         &mut self,
         deployment: &Deployment,
-        submission: &Submission,
         ui_token: &UiToken,
         more: BTreeMap<String, String>,
     ) {
@@ -145,9 +144,6 @@ impl DriverLaunch {
         all.insert(settings::MASTER.about.name.to_owned(), deployment.master.clone());
         all.insert(settings::NAME.about.name.to_owned(), resolved.spec.name.clone());
         all.insert(UI_TOKEN_HASH.to_owned(), ui_token.hash.clone());
-        if submission.is_one_command {
-            all.entry(DIALECT.about.name.to_owned()).or_insert_with(|| "spark".to_owned());
-        }
 
         let lines = all.iter().map(|(key, value)| property_line(key, value) + "\n");
         self.files.insert(PROPERTIES_FILE.to_owned(), lines.collect::<String>().into_bytes());

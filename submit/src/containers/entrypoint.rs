@@ -6,7 +6,7 @@ use super::yarn::{self, Attempt, DRIVER_DIRECTORY, MasterLaunch, MasterWork};
 use super::{DriverContainer, allocation, kubernetes, own_master};
 use crate::cli::{self, DeployModeArg};
 use crate::exit::{Exit, Failure};
-use crate::spark_commands::SparkCommand;
+use crate::invocation::{SPARK_SUBMIT, as_spark_command};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use firesteel_managers::kubernetes::{
     DRIVER_ENV, EXECUTOR_ADDRESS, LOCAL_DIRS, WORKER_LAUNCH_FILE, WORKER_LAUNCH_VARIABLE,
@@ -69,9 +69,9 @@ fn run_driver(
     started: Instant,
 ) -> Result<Exit, Failure> {
     let command_line = std::iter::once("spark-submit".into()).chain(arguments);
-    let mut cli =
-        cli::as_spark_command(cli::parse(command_line).map_err(Failure::usage)?, SparkCommand::Submit);
-    let properties = cli.common.properties_file.as_deref().map(crate::read_properties).transpose()?;
+    let mut cli = as_spark_command(cli::parse(command_line).map_err(Failure::usage)?, SPARK_SUBMIT);
+    let properties =
+        cli.common.properties_file.as_deref().map(crate::setting_files::read_properties).transpose()?;
     let conf = SparkConf::from_iter(properties.into_iter().flatten().map(|said| (said.key, said.value)));
 
     let prefix = if container.is_on_yarn() { APP_MASTER_ENV } else { DRIVER_ENV };

@@ -182,7 +182,7 @@ pub async fn run_driver_pod(
         more.insert(EXECUTOR_TEMPLATE.to_owned(), format!("{CONF_DIRECTORY}/executor-pod.yaml"));
     }
     let ui_token = UiToken::of(deployment)?;
-    launch.add_settings(deployment, &submission, &ui_token, more);
+    launch.add_settings(deployment, &ui_token, more);
 
     let mut variables = driver_launch::variables(deployment);
     variables.retain(|(name, _)| deployment.conf.get(&format!("{}{name}", kubernetes::DRIVER_ENV)).is_none());

@@ -14,8 +14,9 @@ mod yarn;
 
 use crate::cli::{Command, Common, Submission};
 use crate::exit::{Exit, Failure, note, warn};
+use crate::launch::preliminary_settings;
 use crate::run::{self, Connection, Run};
-use crate::settings::{OtherManager, Settings};
+use crate::settings::{OtherManager, Settings, Sources};
 use crate::store_files::StoreFiles;
 use crate::{display, file_uris, output};
 use coordinator::{Addresses, ChildCoordinator};
@@ -74,16 +75,22 @@ impl From<ManagerError> for Failure {
 
 impl Deployment {
     /// `None` unless the master is Kubernetes or YARN, and no standing cluster is named in its place.
-    pub fn of(common: &Common, submission: &mut Submission) -> Result<Option<Self>, Failure> {
+    pub fn of(
+        common: &Common,
+        submission: &mut Submission,
+        sources: &mut Sources,
+    ) -> Result<Option<Self>, Failure> {
         // Whoever reads the files reports an invalid setting.
-        let first = crate::preliminary_settings(common, submission).ok();
+        let first = preliminary_settings(common, submission, sources).ok();
         let Some((manager, master)) = first.as_ref().and_then(Settings::container_manager) else {
             return Ok(None);
         };
 
-        submission.is_for_yarn = manager == OtherManager::Yarn;
+        if manager == OtherManager::Yarn {
+            *sources = crate::setting_files::read_for_yarn(common, submission)?;
+        }
         submission.conf.extend(builder_settings()?);
-        let mut settings = crate::preliminary_settings(common, submission)?;
+        let mut settings = preliminary_settings(common, submission, sources)?;
         add_user(&mut settings.spec);
 
         let mut conf = SparkConf(settings.said.clone());
@@ -179,9 +186,9 @@ impl Deployment {
 
     /// Has a container of the manager run the driver.
     pub async fn run_in_cluster_mode(mut self, submission: Submission) -> Result<Exit, Failure> {
-        if submission.is_attended() || submission.shell {
+        if submission.is_attended() {
             return Err(Failure::usage("shells and spark-sql run in client mode")
-                .hint("submit --dialect spark --deploy-mode cluster runs a script of SQL in a container"));
+                .hint("submit --deploy-mode cluster runs a script of SQL in a container"));
         }
 
         let waits = self.conf.flag(self.manager.wait_setting())?.unwrap_or(true) && !submission.detach;

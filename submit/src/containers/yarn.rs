@@ -160,7 +160,7 @@ fn hadoop_conf(deployment: &Deployment) -> Result<HadoopConf, Failure> {
     for directory in directories.iter().flatten() {
         let files = ["core-site.xml", "yarn-site.xml"].map(|name| Path::new(directory).join(name));
         for file in files.iter().filter(|file| file.exists()) {
-            sites.extend(crate::read_site(file)?);
+            sites.extend(crate::setting_files::read_site(file)?);
         }
     }
 
@@ -427,7 +427,7 @@ pub async fn run_driver_container(
 
     let ui_token = UiToken::of(deployment)?;
     let mut launch = DriverLaunch::new(&mut submission, DRIVER_DIRECTORY, |_| Ok(staging.clone()))?;
-    launch.add_settings(deployment, &submission, &ui_token, BTreeMap::new());
+    launch.add_settings(deployment, &ui_token, BTreeMap::new());
     let DriverLaunch { arguments, files, uploads } = launch;
     let staged = (!uploads.is_empty()).then_some(staging);
     let files = files.into_iter().map(|(path, content)| (path, BASE64_STANDARD.encode(content))).collect();

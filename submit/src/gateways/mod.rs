@@ -8,13 +8,11 @@ mod thrift;
 pub use livy::serve as serve_livy;
 pub use thrift::{ThriftFlags, serve as serve_thrift};
 
-use crate::cli::{Common, Submission, is_built_in};
+use crate::cli::{Common, DefaultMaster, Submission, is_built_in};
 use crate::exit::Failure;
 use crate::security::Security;
 use crate::settings::{self, Sources};
-use crate::spark_commands::SparkCommand;
 use clap::Args;
-use firesteel_common::settings::MASTER;
 use firesteel_common::{ApplicationSpec, GatewayPort, MasterUrl};
 use firesteel_proto::channel::is_loopback;
 use std::path::PathBuf;
@@ -81,12 +79,9 @@ struct Backend {
 
 impl Backend {
     fn find(common: &Common, submission: &mut Submission) -> Result<Self, Failure> {
-        submission.spark_command = Some(SparkCommand::Submit);
-        let mut sources = crate::written_sources(common, submission)?;
+        submission.defaults.master = DefaultMaster::OwnCluster;
+        let mut sources = crate::setting_files::read(common, submission)?;
         sources.aws.clear();
-        if common.master.is_none() && sources.find(&MASTER).is_none() {
-            sources.defaults.extend(crate::own_cluster::master());
-        }
 
         let master = settings::resolve_master(common, &sources)?;
         let mut security = Security::load(settings::resolve_security_dir(common, &sources), &master)?;

@@ -3,10 +3,7 @@
 use super::driver::Driver;
 use super::kill_on_exit::{Watchdog, is_airflows_task};
 use super::submission::{repetition_hint, submit};
-use super::{
-    Interrupts, Manager, Run, end_verb, is_about_the_process, next_redraw, outcome, presence, report_sight,
-    sleep_until,
-};
+use super::{Interrupts, Manager, Run, end_verb, next_redraw, outcome, presence, report_sight, sleep_until};
 use crate::exit::{Exit, Failure};
 use crate::master::{Sight, client as client_of};
 use crate::output::{Output, Reporter, Stream, stdout_reader_is_gone};
@@ -328,7 +325,7 @@ async fn conclude(
     }
     match (end.sudden, outcome(&status)) {
         (Some(sudden), Err(failure)) if status.state() != ApplicationState::Killed => {
-            if reports_result && !ended_by(sudden.report, &failure.message).await {
+            if reports_result && !ended_by(sudden.report, &status).await {
                 return Err(failure);
             }
             // This process saw the end, and only the master knows a script's exception.
@@ -342,11 +339,9 @@ async fn conclude(
 }
 
 /// Whether the application failed by this report of its driver's end, and not by what the driver had told before.
-async fn ended_by(report: JoinHandle<Option<bool>>, message: &str) -> bool {
-    match tokio::time::timeout(Duration::from_secs(1), report).await {
-        Ok(Ok(Some(was_the_end))) => was_the_end,
-        _ => is_about_the_process(message),
-    }
+async fn ended_by(report: JoinHandle<Option<bool>>, status: &ApplicationStatus) -> bool {
+    let answer = tokio::time::timeout(Duration::from_secs(1), report).await.ok().and_then(Result::ok);
+    answer.flatten().or(status.driver_silent).unwrap_or(false)
 }
 
 /// A driver that ended without telling the master why.

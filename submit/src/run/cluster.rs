@@ -2,10 +2,7 @@
 
 use super::kill_on_exit::{Watchdog, is_airflows_task};
 use super::submission::{repetition_hint, submit};
-use super::{
-    Interrupts, Run, end_verb, incomplete, is_about_the_process, next_redraw, outcome, report_sight,
-    sleep_until,
-};
+use super::{Interrupts, Run, end_verb, incomplete, next_redraw, outcome, report_sight, sleep_until};
 use crate::exit::{Exit, Failure};
 use crate::log::{Copied, Log, Movement, PATIENCE, copy_result, endless};
 use crate::master::{Cluster, watch};
@@ -33,7 +30,7 @@ pub async fn run(run: &Run, reporter: &mut Reporter, interrupts: &mut Interrupts
     };
     let id = submitted.application_id;
     let driver_id =
-        id.parse::<ApplicationId>().ok().filter(|_| run.spark_command.is_some()).map(|id| id.driver_id());
+        id.parse::<ApplicationId>().ok().filter(|_| run.defaults.prints_driver_id).map(|id| id.driver_id());
     if let Some(driver_id) = &driver_id {
         // Schedulers take the first such id in the output, also with --quiet.
         drop(writeln!(std::io::stderr(), "Driver successfully submitted as {driver_id}"));
@@ -232,5 +229,5 @@ async fn copy(copying: &mut Option<LogCopy>) -> Result<(), Failure> {
 
 /// Whether the master speaks of the driver's process, as the driver itself has said nothing.
 fn died_without_a_word(status: &ApplicationStatus) -> bool {
-    status.message.is_empty() || status.driver_silent.unwrap_or_else(|| is_about_the_process(&status.message))
+    status.message.is_empty() || status.driver_silent.unwrap_or(false)
 }

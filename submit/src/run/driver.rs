@@ -5,7 +5,6 @@ use super::scratch::Scratch;
 use crate::application::Work;
 use crate::exit::{Exit, Failure};
 use crate::run::Run;
-use crate::spark_commands::SparkCommand;
 use firesteel_common::{ApplicationId, DriverLaunch, ProcessEnd, ProgramLaunch, Secret};
 use firesteel_os::{TiedChild, anonymous_file};
 use firesteel_proto::v1::SubmitApplicationResponse;
@@ -166,7 +165,7 @@ impl Driver {
             token: Secret::new(submitted.token.as_str()),
             script,
             is_shell: matches!(run.application.work, Work::Shell),
-            is_spark_sql: run.spark_command == Some(SparkCommand::Sql),
+            is_spark_sql: run.defaults.is_hive_cli,
             resource: run.application.resource.clone(),
             output: spec.output,
             conf: conf(run, submitted),

@@ -20,6 +20,7 @@ pub use scratch::Scratch;
 pub use submission::check_understood;
 
 use crate::application::Application;
+use crate::cli::NameDefaults;
 use crate::containers::DriverContainer;
 use crate::display;
 use crate::exit::{Exit, Failure};
@@ -28,7 +29,6 @@ use crate::master::{Cluster, RequestError, Sight, client as client_of};
 use crate::output::Reporter;
 use crate::settings::{OtherManager, Settings};
 use crate::shadow::ShadowRun;
-use crate::spark_commands::SparkCommand;
 use crate::user;
 use driver::Driver;
 use firesteel_common::protections::{self, Exposure};
@@ -61,7 +61,7 @@ pub struct Run {
     pub containers: Option<Containers>,
     pub application: Application,
     pub shadow: Option<Rc<ShadowRun>>,
-    pub spark_command: Option<SparkCommand>,
+    pub defaults: NameDefaults,
     /// Names this submission to the masters, however often it is said.
     pub key: String,
     pub verbose: bool,
@@ -184,9 +184,7 @@ impl Run {
         {
             spec.conf.insert(WORKING_DIRECTORY.about.name.into(), directory.into());
         }
-        if spec.kind.uses_spark_connect()
-            || spec.conf.contains_key(firesteel_common::settings::DIALECT.about.name)
-        {
+        if spec.kind.needs_executors() {
             for Property { key, value, .. } in crate::pyspark::surroundings(spec) {
                 spec.conf.entry(key).or_insert(value);
             }
@@ -257,7 +255,7 @@ impl Run {
         // A line that changes would be in the way of what writes to the terminal itself.
         let live = !self.settings.spec.kind.writes_freely();
         let mut reporter = Reporter::new(
-            self.quiet || (self.settings.detach && self.spark_command.is_none()),
+            self.quiet || (self.settings.detach && !self.defaults.prints_driver_id),
             live,
             self.started,
         );
@@ -422,11 +420,6 @@ pub const STILL_RUNNING: &str = "if that worker is only cut off, the application
 pub fn may_still_run(status: &ApplicationStatus) -> bool {
     let words = Vec::from_iter(status.message.split(' '));
     status.state() == ApplicationState::Failed && matches!(words[..], ["the", _, "worker", _, "was", "lost"])
-}
-
-/// What a master up to 0.1.0 says when a driver's process has ended without a result: "the driver was killed by …".
-fn is_about_the_process(message: &str) -> bool {
-    message.starts_with("the driver ")
 }
 
 fn end_verb(status: &ApplicationStatus) -> &'static str {

@@ -95,30 +95,18 @@ fn timeout_ms(run: &Run) -> u64 {
     run.settings.timeout.map_or(0, |timeout| timeout.as_millis().try_into().unwrap_or(u64::MAX))
 }
 
-/// An older leader would take a jar for a PySpark script.
-const JARS_LEVEL: u32 = 15;
-const WORKER_PATHS_LEVEL: u32 = 16;
 const GATEWAYS_LEVEL: u32 = 18;
 
-/// A leader of 0.1.0 would take a PySpark script for a program, and start at once what has a time.
+/// A leader of an earlier release would run these as another user, or on another engine.
 pub fn check_understood(spec: &ApplicationSpec, has_proxy_user: bool, leader: &Leader) -> Result<(), Status> {
-    let unknown = spec.kind.is_pyspark().then_some("PySpark").or_else(|| spec.scheduling_setting());
-    let jars = (spec.kind.is_jar() && leader.feature_level < JARS_LEVEL).then_some("jars");
-    let has_worker_paths = spec.program().is_some_and(Program::has_worker_paths);
-    let uris = (has_worker_paths && leader.feature_level < WORKER_PATHS_LEVEL).then_some("local: URIs");
     let of_gateways = [
         (has_proxy_user, "proxy users"),
         (spec.runs_on_spark(), "firesteel.engine"),
         (spec.program().is_some_and(Program::has_fetched_files), "files at URLs"),
     ];
-    let of_gateways =
+    let unknown =
         of_gateways.into_iter().find(|(is_used, _)| *is_used && leader.feature_level < GATEWAYS_LEVEL);
-    match unknown
-        .filter(|_| leader.feature_level == 0)
-        .or(jars)
-        .or(uris)
-        .or(of_gateways.map(|(_, what)| what))
-    {
+    match unknown.map(|(_, what)| what) {
         Some(what) => Err(Status::failed_precondition(with_hint(
             format!("the master at {} is of an older build, which does not know {what}", leader.address),
             "it is taken once all masters have the new build",

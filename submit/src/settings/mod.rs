@@ -17,9 +17,8 @@ pub use managers::{OtherManager, add_driver_variables};
 pub use sources::{Sources, environment, parse_conf, parse_properties};
 
 use crate::application::Application;
-use crate::cli::{Common, DeployModeArg, ResultFormat, Submission};
+use crate::cli::{ClusterMode, Common, DeployModeArg, ResultFormat, Submission};
 use crate::exit::Failure;
-use crate::spark_commands::SparkCommand;
 use firesteel_common::local::LocalMaster;
 use firesteel_common::settings::{self, Property};
 use firesteel_common::submission::{Resolved, Submission as Wanted};
@@ -51,7 +50,7 @@ pub struct Settings {
     /// The calendar of a standing application.
     pub every: Option<String>,
     pub always: bool,
-    /// `spark.*` settings that mean nothing here.
+    /// Flags and settings that mean nothing in this mode.
     pub ignored: Vec<String>,
     /// Each setting that has a flag, as it was resolved.
     pub report: Vec<Property>,
@@ -82,30 +81,31 @@ impl Settings {
     }
 
     /// In cluster mode `spark-submit` returns once the application is submitted, and `spark-sql` does not run.
-    pub fn follow_spark_command(&mut self, flags: &Submission, sources: &Sources) -> Result<(), Failure> {
+    pub fn follow_cluster_mode(&mut self, flags: &Submission, sources: &Sources) -> Result<(), Failure> {
         let wait =
             self.instead_of.map_or("spark.standalone.submit.waitAppCompletion", OtherManager::wait_setting);
-        match flags.spark_command.filter(|_| self.spec.deploy_mode == DeployMode::Cluster) {
-            Some(SparkCommand::Submit) => {
+        match flags.defaults.cluster_mode {
+            _ if self.spec.deploy_mode == DeployMode::Client => Ok(()),
+            ClusterMode::Returns => {
                 let conf =
                     flags.conf.iter().map(|argument| parse_conf(argument)).collect::<Result<Vec<_>, _>>()?;
                 let mut said = sources.defaults.iter().chain(&sources.file).chain(&conf);
                 let waits = match said.rfind(|said| said.key == wait) {
                     Some(said) if said.value.trim().eq_ignore_ascii_case("true") => true,
                     Some(said) if said.value.trim().eq_ignore_ascii_case("false") => false,
-                    // Released commands for a standalone master read any other value as false.
-                    Some(_) if self.instead_of.is_some() => {
+                    Some(_) => {
                         return Err(Failure::usage(format!("{wait} is true or false")));
                     }
-                    _ => self.instead_of.is_some(),
+                    None => self.instead_of.is_some(),
                 };
                 self.detach |= !waits;
-                self.ignored.retain(|key| key != wait);
                 Ok(())
             }
-            Some(SparkCommand::Sql) => Err(Failure::usage("spark-sql runs in client mode")
-                .hint("submit --dialect spark --deploy-mode cluster runs a script under a worker")),
-            Some(SparkCommand::PySpark | SparkCommand::ScalaShell) | None => Ok(()),
+            ClusterMode::Refused if flags.defaults.is_hive_cli => {
+                Err(Failure::usage("spark-sql runs in client mode")
+                    .hint("submit --deploy-mode cluster runs a script under a worker"))
+            }
+            ClusterMode::Refused | ClusterMode::Waits => Ok(()),
         }
     }
 

@@ -83,9 +83,13 @@ fn only_what_has_no_flag_travels_to_the_driver() {
     let conf: Vec<_> = settings.spec.conf.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
     assert_eq!(
         conf,
-        [("datafusion.format.null", "x=y"), ("firesteel.a", "1"), ("firesteel.speculation", "false")]
+        [
+            ("datafusion.format.null", "x=y"),
+            ("firesteel.a", "1"),
+            ("firesteel.speculation", "false"),
+            ("spark.eventLog.enabled", "true")
+        ]
     );
-    assert_eq!(settings.ignored, ["spark.eventLog.enabled"]);
 }
 
 #[test]
@@ -194,6 +198,7 @@ fn every_layer_has_its_place_and_every_value_its_origin() {
             "executor.instances 5 --num-executors",
             "driver.supervise false built-in",
             "speculation false f:2",
+            "sql.dialect spark built-in",
         ]
     );
 }
@@ -217,7 +222,7 @@ fn s3_is_reached_as_by_the_aws_command_line_unless_settings_say_otherwise() {
             ..Default::default()
         };
         let settings = resolve(&cli.common, &cli.submission, &sources, ApplicationKind::Sql, "x").unwrap();
-        let shown = settings.travelling.iter();
+        let shown = settings.travelling.iter().filter(|p| p.key.starts_with(STORE));
         let shown = shown.map(|p| format!("{} {} {}", p.key.trim_start_matches(STORE), p.value, p.origin));
         shown.collect::<Vec<_>>()
     };
@@ -307,7 +312,7 @@ fn yarn_and_kubernetes_stand_for_the_cluster_that_is_named() {
         let line = format!("--master {master} --queue etl x.sql");
         let settings = resolved(&line, &format!("{setting} firesteel://h"), None).unwrap();
         assert_eq!(settings.master().unwrap().to_string(), "firesteel://h:7077");
-        assert!(settings.spec.queue == "etl" && settings.spec.conf.is_empty());
+        assert!(settings.spec.queue == "etl" && settings.spec.conf.keys().eq(["firesteel.sql.dialect"]));
 
         let refusal = resolved(&line, "", Some("firesteel://other")).unwrap().master().unwrap_err();
         assert!(format!("{refusal:?}").contains(setting));

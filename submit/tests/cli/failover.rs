@@ -93,19 +93,6 @@ async fn without_a_leader_a_command_gives_up() {
     assert!(began.elapsed() > std::time::Duration::from_secs(10), "{:?}", began.elapsed());
 }
 
-/// The fake tells no feature level, as masters of 0.1.0 do not.
-#[tokio::test(flavor = "multi_thread")]
-async fn an_older_leader_is_not_sent_what_it_would_pass_over() {
-    let (leader, directory) = (Fake::start().await, Directory::new());
-    let done = start(&leader.url(), &directory, &["--after", ID]).done().await;
-    done.assert(4, &["older build, which does not know firesteel.", "hint: it is taken once all masters"]);
-    let script = directory.file("job.py", "print(1)");
-    let done = submit(&[&"--deploy-mode", &"cluster", &"--master", &leader.url(), &script]).await;
-    done.assert(4, &["older build, which does not know PySpark"]);
-    let seen = leader.state.seen.borrow();
-    assert!(seen.specs.is_empty() && seen.uploads.is_empty());
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_submission_that_was_not_confirmed_is_said_again_with_the_same_key_and_ticket() {
     let (next, mut leader) = two().await;

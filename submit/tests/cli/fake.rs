@@ -1,6 +1,7 @@
 //! A master that does what the test tells it, behind the real protocol.
 
 use firesteel_proto::masters::not_leader_status;
+use firesteel_proto::refusal::refused;
 use firesteel_proto::v1::client_server::{Client, ClientServer};
 use firesteel_proto::v1::masters_server::{Masters, MastersServer};
 use firesteel_proto::v1::*;
@@ -174,6 +175,7 @@ impl Fake {
         self.update(|status| {
             status.state = state.into();
             status.message = message.into();
+            status.driver_silent = Some(message.starts_with("the driver "));
             status.ended_ms = 1;
         });
     }
@@ -286,7 +288,7 @@ impl Client for State {
         }
         if spec.deploy_mode() == DeployMode::Cluster && self.seen.borrow().uploads.is_empty() {
             let message = format!("the script {} has not been uploaded to this master", spec.artifact);
-            return Err(Status::failed_precondition(message));
+            return Err(refused(&message, Reason::NotUploaded, None));
         }
         self.status.send_modify(|status| status.spec = Some(spec.clone()));
         self.record(|seen| {
@@ -350,7 +352,7 @@ impl Client for State {
         if status.ended_ms > 0 {
             let state = firesteel_common::ApplicationState::try_from(status.state()).unwrap();
             let message = format!("application {ID} has already ended ({state})");
-            return Err(Status::failed_precondition(message));
+            return Err(refused(&message, Reason::Ended, Some(state)));
         }
         self.record(|seen| seen.kills.push(id));
         self.status.send_modify(|status| {
@@ -384,7 +386,7 @@ impl Client for State {
         let id = request.into_inner().application_id;
         self.known(&id)?;
         if self.status.borrow().held_by.is_none() {
-            return Err(Status::failed_precondition(format!("application {ID} is not held")));
+            return Err(refused(&format!("application {ID} is not held"), Reason::NotHeld, None));
         }
         self.record(|seen| seen.holds.push(format!("resume {id}")));
         self.status.send_modify(|status| status.held_by = None);
@@ -448,6 +450,7 @@ impl Client for State {
                 let state = if told { ApplicationState::Finished } else { ApplicationState::Failed };
                 status.state = state.into();
                 status.message = if told { String::new() } else { format!("the driver {end}") };
+                status.driver_silent = Some(!told);
             }
         });
         Ok(Response::new(ReportDriverEndResponse::default()))

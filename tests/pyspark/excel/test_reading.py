@@ -1,4 +1,4 @@
-"""Workbooks as people have them. One case leaves `monthly/` in --basetemp, for the default dialect."""
+"""Workbooks as people have them. One case leaves `monthly/` in --basetemp, for scripts in SQL."""
 
 import datetime as dt
 from decimal import Decimal

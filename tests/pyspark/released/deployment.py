@@ -48,6 +48,11 @@ class Deployment:
     def submit(self, *arguments):
         return self.printed("submit", *arguments)
 
+    def assert_former_dialect_fails(self, application):
+        ended = self.run("submit", "result", application)
+        assert (ended.returncode, ended.stdout) == (1, "")
+        assert 'the upgrade note "One SQL"' in ended.stderr
+
     def ask(self, *arguments):
         return json.loads(self.submit(*arguments, "-o", "json"))
 

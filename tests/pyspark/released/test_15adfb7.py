@@ -1,6 +1,7 @@
 """A master's log and history, at feature level 4."""
 
 import pytest
+from deployment import HERE, ROOT
 
 EVENTS = "/api/firesteel/v1/applications/{}/events"
 WAITING = "app-20261221031643-0004"
@@ -31,15 +32,17 @@ def test_an_ended_application(cluster, application, name, state, exit_code):
 
 
 def test_the_page_of_a_stage(cluster):
-    assert "regions.sql" in cluster.get("/app/app-20261221031637-0001/job/1/stage/1")
+    assert "regions.sql" in cluster.get("/app/app-20261221031637-0001/statement/2/stage/1")
 
 
-def test_a_waiting_application_runs_when_a_worker_comes(cluster):
+def test_a_waiting_script_is_started_and_names_its_dialect(cluster):
     assert cluster.ask("status", WAITING)["state"] == "WAITING"
     cluster.start_worker()
-    assert "42" in cluster.submit("result", WAITING)
+    cluster.assert_former_dialect_fails(WAITING)
 
 
-def test_its_example(deployment):
+def test_its_example_is_valid_in_sparks_sql_which_rounds_an_average(deployment):
     deployment.make_sample_data()
-    deployment.assert_example_prints("pricing-summary.sql")
+    found = deployment.submit("--master=local[2]", ROOT / "examples/pricing-summary.sql")
+    released = (HERE / "pricing-summary.txt").read_text()
+    assert found == released.replace("0.047758", "0.047759").replace("0.049827", "0.049828")

@@ -75,12 +75,13 @@ def test_an_application_for_the_users_own_spark_still_waits(cluster):
     assert (status["state"], status["name"]) == ("WAITING", "own-spark")
 
 
-def test_a_schedule_in_the_default_dialect(cluster):
+def test_a_schedule_in_the_former_dialect_stays_and_the_doctor_names_it(cluster):
     (standing,) = cluster.ask("standing")
     assert [standing[field] for field in ("name", "cron", "stopped")] == ["yearly", "30 2 1 1 *", False]
+    assert any("yearly" in line and "dialect" in line for line in cluster.run("submit", "doctor").stdout.splitlines())
 
 
-def test_waiting_scripts_keep_their_dialects(cluster):
+def test_a_waiting_script_never_runs_in_another_dialect(cluster):
     cluster.start_worker()
-    assert cluster.submit("result", "0002") == "half\n3\n"
+    cluster.assert_former_dialect_fails("0002")
     assert cluster.submit("result", "0003") == "half\n3.5\n"

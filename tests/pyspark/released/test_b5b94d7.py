@@ -63,7 +63,7 @@ def test_a_worker_runs_what_waits_and_what_is_new(cluster):
     cluster.start_worker("--label=zone=a")
 
     assert "36 from the archive ['x'] UTC" in cluster.submit("result", "0006")
-    assert "42" in cluster.submit("result", "0007")
+    cluster.assert_former_dialect_fails("0007")
     assert "2199" in cluster.submit("why", "0008")
 
     as_csv = ["--num-executors", "1", "-o", "csv"]

@@ -31,7 +31,7 @@ def write_by_day(source: Path, target: Path, format_name: str, submit: str) -> N
             f"CREATE TABLE {table} USING {format_name} {partitioned} LOCATION '{target / table}' "
             f"AS SELECT * FROM parquet.`{source / table}`"
         )
-    command = [submit, "--master", "local[*]", "--driver-memory", "4g", "--dialect", "spark"]
+    command = [submit, "--master", "local[*]", "--driver-memory", "4g"]
     subprocess.run([*command, "-e", ";".join(statements)], cwd=target, check=True, stdout=subprocess.DEVNULL)
     shutil.rmtree(target / "spark-warehouse", ignore_errors=True)
 

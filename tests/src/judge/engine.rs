@@ -45,7 +45,7 @@ pub enum OneProcess {
 impl OneProcess {
     fn run(script: &Path) -> Run {
         let mut command = Command::new(binary("firesteel-engine"));
-        command.args(["local", "--cores", "2", "-o", "csv"]).args(in_spark(script));
+        command.args(["local", "--cores", "2", "-o", "csv"]).arg(warehouse(script));
         Run::of(command.arg(script).output().expect("it runs"))
     }
 }
@@ -59,7 +59,7 @@ impl Engine for OneProcess {
     }
 
     fn command(&self) -> String {
-        format!("firesteel-engine local --conf {DIALECT}")
+        "firesteel-engine local".to_owned()
     }
 
     fn answer(&mut self, questions: &[Question<'_>]) -> Vec<Outcome> {
@@ -115,7 +115,7 @@ impl Engine for Distributed<'_> {
     }
 
     fn command(&self) -> String {
-        format!("submit --conf {DIALECT} {}", self.flags.join(" "))
+        format!("submit {}", self.flags.join(" "))
     }
 
     fn answer(&mut self, questions: &[Question<'_>]) -> Vec<Outcome> {
@@ -140,9 +140,9 @@ impl Distributed<'_> {
             questions,
             |question| question.rules_off,
             |script| {
-                let in_spark = in_spark(script);
+                let warehouse = warehouse(script);
                 let flags =
-                    ["-q", "-o", "csv"].into_iter().chain(in_spark.iter().chain(flags).map(String::as_str));
+                    ["-q", "-o", "csv", &warehouse].into_iter().chain(flags.iter().map(String::as_str));
                 let mut command = cluster.borrow().submit(flags.map(OsStr::new).chain([script.as_os_str()]));
                 match kills.as_mut() {
                     Some(kills) => run_amid_kills(&mut cluster.borrow_mut(), &mut command, kills),
@@ -153,12 +153,9 @@ impl Distributed<'_> {
     }
 }
 
-const DIALECT: &str = "firesteel.sql.dialect=spark";
-
-/// The flags of a script in Spark's SQL, whose tables lie beside it.
-fn in_spark(script: &Path) -> [String; 4] {
-    let warehouse = format!("spark.sql.warehouse.dir={}", script.with_file_name("warehouse").display());
-    ["--conf", DIALECT, "--conf", &warehouse].map(str::to_owned)
+/// The flag of a script whose tables lie beside it.
+fn warehouse(script: &Path) -> String {
+    format!("--conf=spark.sql.warehouse.dir={}", script.with_file_name("warehouse").display())
 }
 
 /// All questions as one script, as long as none fails.

@@ -6,6 +6,7 @@ use firesteel_tests::cluster::{Cluster, Started, binary};
 use firesteel_tests::hold;
 use firesteel_tests::procs::{self, wait_for};
 use firesteel_tests::status::{items, named_application};
+use firesteel_tests::suite::SPREAD_SMALL_TABLES;
 use rustix::process::Signal;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -34,22 +35,25 @@ impl Bench {
         self.cluster.dir().join("source")
     }
 
-    /// Files of numbered rows, whose keys are shifted; as long whatever the shift, because listings are remembered.
+    /// Files of numbered rows, whose keys are shifted; as long and as old whatever the shift, because listings are remembered.
     fn fill_source(&self, shift: u64) {
         let _ = std::fs::remove_dir_all(self.source());
         std::fs::create_dir(self.source()).unwrap();
         for file in 0..FILES {
             let numbers = (0..ROWS_PER_FILE).map(|n| file * ROWS_PER_FILE + n);
             let lines: String = numbers.map(|n| format!("{},{n}\n", (n + shift) % 7)).collect();
-            std::fs::write(self.source().join(format!("{file}.csv")), format!("k,v\n{lines}")).unwrap();
+            let path = self.source().join(format!("{file}.csv"));
+            std::fs::write(&path, format!("k,v\n{lines}")).unwrap();
+            std::fs::File::open(path).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
         }
     }
 
     fn table(&self) -> String {
-        format!(
-            "CREATE EXTERNAL TABLE t STORED AS CSV LOCATION '{}/' OPTIONS ('format.has_header' 'true');\n",
+        let view = format!(
+            "(k BIGINT, v BIGINT) USING csv OPTIONS (path '{}', header true)",
             self.source().display()
-        )
+        );
+        format!("{} CREATE TEMPORARY VIEW t {view};\n", SPREAD_SMALL_TABLES.trim_end())
     }
 
     fn signals(&self, step: &str) -> PathBuf {
@@ -79,7 +83,13 @@ impl Bench {
         let mode = format!("firesteel.execution.mode={mode}");
         let flags = ["-o", "csv", "--conf", &mode, "--conf", "firesteel.test.functions=true"];
         let scan = ["--conf", "firesteel.scan.bytesPerPartition=10k"];
-        Started::of(self.cluster.submit(flags.iter().chain(&scan).chain(more)).arg(&script))
+        Started::of(
+            self.cluster.submit(flags.iter().chain(&scan).chain(more)).arg(self.warehouse()).arg(&script),
+        )
+    }
+
+    fn warehouse(&self) -> String {
+        format!("--conf=spark.sql.warehouse.dir={}", self.cluster.dir().join("warehouse").display())
     }
 
     fn finish(&self, started: Started) -> String {
@@ -276,7 +286,7 @@ fn plans_show_cached_tables_and_memory_is_used() {
         let plans: Vec<&str> = shown.split("\n\n").collect();
         let [lazy, first, eager, second] = plans.as_slice() else { panic!("{shown}") };
         assert!(lazy.contains("file_type=csv") && !lazy.contains("CachedScanExec"), "{lazy}");
-        assert!(eager.contains("CachedScanExec: table=t, columns=[v], pieces="), "{eager}");
+        assert!(eager.contains("CachedScanExec: table=table t, columns=[v#"), "{eager}");
         // A task's share does not know how many of the rows are its own.
         assert!(mode == "staged" || eager.contains(&format!("rows={ROWS}")), "{eager}");
         let counted = |plan: &str, name: &str| -> u64 {
@@ -300,28 +310,25 @@ fn statements_around_cached_tables() {
         let dir = bench.cluster.dir().join(out);
         format!(
             "{table}
-             COPY (SELECT * FROM t WHERE v < 10) TO '{0}/' STORED AS PARQUET;
-             CREATE EXTERNAL TABLE copied STORED AS PARQUET LOCATION '{0}/';
+             CREATE TABLE copied USING parquet LOCATION '{0}' AS SELECT * FROM t WHERE v < 10;
              cache table copied;
              CACHE LAZY TABLE twice AS SELECT k, v * 2 AS w FROM copied;
              SELECT count(*) AS n, sum(w) AS s FROM twice;
              INSERT INTO copied VALUES (1, 100);
              SELECT count(*) AS n, sum(v) AS s FROM copied;
              SELECT count(*) AS n, sum(w) AS s FROM twice;
-             CREATE VIEW seen AS SELECT count(*) AS n FROM copied;
+             CREATE TEMPORARY VIEW seen AS SELECT count(*) AS n FROM copied;
              CACHE TABLE copied;
              UNCACHE TABLE copied;
              INSERT INTO copied VALUES (2, 200);
              SELECT n FROM seen;
              CACHE TABLE copied;
-             SET datafusion.catalog.default_schema = 'information_schema';
-             UNCACHE TABLE public.copied;
-             SET datafusion.catalog.default_schema = 'public';
+             UNCACHE TABLE default.copied;
              UNCACHE TABLE IF EXISTS copied;
              UNCACHE TABLE IF EXISTS nobody;
              SELECT count(*) AS n FROM copied;
              SELECT n FROM seen;
-             CREATE OR REPLACE VIEW twice AS SELECT 5 AS w;
+             CREATE OR REPLACE TEMPORARY VIEW twice AS SELECT 5 AS w;
              SELECT w FROM twice;
              CACHE TABLE numbers WITH n AS (SELECT 1 AS a) SELECT a, 'x' AS b FROM n UNION ALL SELECT 2, NULL;
              SELECT * FROM numbers ORDER BY a;
@@ -330,8 +337,9 @@ fn statements_around_cached_tables() {
              SELECT v FROM empty;
              DROP VIEW numbers;
              CLEAR CACHE;
-             CREATE VIEW numbers AS SELECT 3 AS a;
-             SELECT * FROM numbers;",
+             CREATE TEMPORARY VIEW numbers AS SELECT 3 AS a;
+             SELECT * FROM numbers;
+             DROP TABLE copied;",
             dir.display()
         )
     };
@@ -349,8 +357,8 @@ fn an_insert_that_is_measured_reaches_cached_tables() {
     for mode in MODES {
         let sql = format!(
             "{}
-             COPY (SELECT * FROM t WHERE v < 10) TO '{1}/' STORED AS PARQUET;
-             CREATE EXTERNAL TABLE copied STORED AS PARQUET LOCATION '{1}/';
+             DROP TABLE IF EXISTS copied;
+             CREATE TABLE copied USING parquet LOCATION '{1}' AS SELECT * FROM t WHERE v < 10;
              CACHE TABLE copied;
              EXPLAIN ANALYZE INSERT INTO copied VALUES (1, 100);
              SELECT count(*) AS n FROM copied;",
@@ -363,14 +371,13 @@ fn an_insert_that_is_measured_reaches_cached_tables() {
 }
 
 #[test]
-fn a_copy_reaches_the_cached_tables_of_its_files() {
+fn a_write_by_path_reaches_the_cached_tables_of_its_files() {
     let bench = Bench::start(1);
     let sql = format!(
-        "COPY (SELECT 1 AS n) TO '{0}/' STORED AS PARQUET;
-         CREATE EXTERNAL TABLE copied STORED AS PARQUET LOCATION '{0}/';
+        "CREATE TABLE copied USING parquet LOCATION '{0}' AS SELECT 1 AS n;
          CACHE TABLE copied;
          CACHE TABLE doubled AS SELECT n * 2 AS n FROM copied;
-         COPY (SELECT 5 AS n) TO '{0}/' STORED AS PARQUET OPTIONS ('overwrite' 'true');
+         INSERT OVERWRITE DIRECTORY '{0}' USING parquet SELECT 5 AS n;
          SELECT copied.n + doubled.n AS n FROM copied, doubled;",
         bench.cluster.dir().join("copied").display()
     );
@@ -385,8 +392,7 @@ fn a_table_that_has_grown_is_cached_whole() {
     let copied = bench.cluster.dir().join("grown");
     let sql = format!(
         "{}
-         COPY (SELECT * FROM t WHERE v < 10) TO '{1}/' STORED AS PARQUET;
-         CREATE EXTERNAL TABLE copied STORED AS PARQUET LOCATION '{1}/';
+         CREATE TABLE copied USING parquet LOCATION '{1}' AS SELECT * FROM t WHERE v < 10;
          INSERT INTO copied SELECT k, v + 100 FROM copied;
          CACHE TABLE copied;
          SELECT count(*) AS n FROM copied;",
@@ -402,7 +408,7 @@ fn a_table_that_has_grown_is_cached_whole() {
 fn a_lazy_table_is_not_made_to_be_explained() {
     let bench = Bench::start(1);
     for mode in MODES {
-        let sql = format!("{}CACHE LAZY TABLE t;\nEXPLAIN VERBOSE {SUMS}EXPLAIN {SUMS}", bench.table());
+        let sql = format!("{}CACHE LAZY TABLE t;\nEXPLAIN EXTENDED {SUMS}EXPLAIN {SUMS}", bench.table());
         let step = format!("explained-{mode}");
         let started = bench.submit(mode, &format!("{sql}{}{SUMS}", bench.step(&step)), &[]);
         bench.reached(&step);
@@ -437,8 +443,11 @@ fn a_damaged_cached_output_is_made_again() {
 
 fn local(bench: &Bench, sql: &str) -> Result<String, String> {
     let script = bench.cluster.script("local.sql", sql);
-    let run =
-        Command::new(binary("firesteel-engine")).args(["local", "-o", "csv"]).arg(script).output().unwrap();
+    let run = Command::new(binary("firesteel-engine"))
+        .args(["local", "-o", "csv", &bench.warehouse()])
+        .arg(script)
+        .output()
+        .unwrap();
     match run.status.success() {
         true => Ok(String::from_utf8(run.stdout).unwrap()),
         false => Err(String::from_utf8(run.stderr).unwrap()),
@@ -449,21 +458,16 @@ fn local(bench: &Bench, sql: &str) -> Result<String, String> {
 fn what_cannot_be_cached_is_said_with_its_place() {
     let bench = Bench::start(1);
     for (sql, place, why) in [
-        ("SELECT 1;\nCACHE TABLE nobody;", "local.sql:2: ", "there is no table or view nobody"),
-        ("UNCACHE TABLE t;", "local.sql:2: ", "t is not cached\nhint: no table is"),
-        ("CACHE TABLE t AS SELECT 1;", "local.sql:2: ", "t exists already\nhint: "),
-        ("CACHE t;", "local.sql:2:7: ", "Expected: TABLE or LAZY TABLE, found: t"),
-        ("CACHE TABLE t AS;", "local.sql:2:", "Expected: "),
-        ("UNCACHE TABLE t, u;", "local.sql:2:16: ", "Expected: end of statement, found: ,"),
-        ("CLEAR TABLE t;", "local.sql:2:7: ", "Expected: CACHE, found: TABLE"),
+        ("CACHE TABLE nobody;", "local.sql:2: ", "TABLE_OR_VIEW_NOT_FOUND"),
+        ("UNCACHE TABLE nobody;", "local.sql:2: ", "TABLE_OR_VIEW_NOT_FOUND"),
+        ("CACHE TABLE t AS SELECT 1;", "local.sql:2: ", "TEMP_TABLE_OR_VIEW_ALREADY_EXISTS"),
+        ("CACHE t;", "line 2, pos 6", "PARSE_SYNTAX_ERROR"),
+        ("CACHE TABLE t AS;", "line 2", "PARSE_SYNTAX_ERROR"),
+        ("UNCACHE TABLE t, u;", "line 2, pos 15", "PARSE_SYNTAX_ERROR"),
+        ("CLEAR TABLE t;", "line 2, pos 6", "PARSE_SYNTAX_ERROR"),
     ] {
         // The table's own line is the first.
-        let sql = format!("{}{sql}", bench.table()).replacen("SELECT 1;\n", "", 1);
-        let error = local(&bench, &sql).unwrap_err();
+        let error = local(&bench, &format!("{}{sql}", bench.table())).unwrap_err();
         assert!(error.contains(place) && error.contains(why), "{sql}: {error}");
     }
-    let sql = "CACHE TABLE names AS SELECT table_name FROM information_schema.tables;";
-    let run = bench.submit("staged", sql, &[]).finish();
-    assert_eq!(run.code, 1);
-    assert!(run.stderr.contains("names reads the session's own catalog"), "{}", run.stderr);
 }

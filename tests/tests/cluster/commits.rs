@@ -133,8 +133,7 @@ impl Arena {
 
     fn submit(&self, flags: &[&str], sql: &str) -> Command {
         let warehouse = format!("spark.sql.warehouse.dir={}/warehouse", self.cluster.dir().display());
-        let mut submit =
-            self.cluster.submit(["--dialect", "spark", "--deploy-mode", "cluster", "--conf", &warehouse]);
+        let mut submit = self.cluster.submit(["--deploy-mode", "cluster", "--conf", &warehouse]);
         submit.args(["--num-executors", "1", "--executor-cores", "1"]).args(flags).args(["-e", sql]);
         if let Some(minio) = &self.minio {
             minio.reach(&mut submit);

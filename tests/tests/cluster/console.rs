@@ -24,10 +24,6 @@ async fn open(cluster: &Cluster, by_keyboard: bool) -> Option<Browser> {
     Some(browser)
 }
 
-async fn choose_firesteels_dialect(browser: &mut Browser) {
-    browser.eval("document.querySelector('[name=dialect]').value = 'firesteel'").await;
-}
-
 async fn run(browser: &mut Browser, ends: &str) {
     match browser.by_keyboard {
         true => {
@@ -64,9 +60,8 @@ async fn from_a_typing_error_to_a_download(by_keyboard: bool) {
     let cluster = Cluster::start(1, 2);
     cluster.script("sales.csv", "region,amount\n<b>north</b>,10\n=south,-32\nwest,9\nwest,100\n");
     let Some(mut browser) = open(&cluster, by_keyboard).await else { return };
-    choose_firesteels_dialect(&mut browser).await;
     browser.write("[name=directory]", cluster.dir().to_str().unwrap()).await;
-    let typed = "CREATE VIEW sales AS FROM 'sales.csv';\nSELECT region, sum(amuont) AS total FROM sales GROUP BY region ORDER BY region";
+    let typed = "CREATE OR REPLACE TEMPORARY VIEW sales AS FROM 'sales.csv';\nSELECT region, sum(amuont) AS total FROM sales GROUP BY region ORDER BY region";
     browser.write("#script", typed).await;
     run(&mut browser, "failed").await;
     assert_eq!(
@@ -79,7 +74,12 @@ async fn from_a_typing_error_to_a_download(by_keyboard: bool) {
     browser.type_text("amount").await;
     run(&mut browser, "finished").await;
     assert_eq!(browser.eval(ROWS).await, json!(["<b>north</b>\t10", "=south\t-32", "west\t109"]));
-    assert_eq!(browser.eval("['.bars rect', '#history li', '#tables dt'].map((all) => document.querySelectorAll(all).length)").await, json!([3, 2, 2]));
+    assert_eq!(
+        browser
+            .eval("['.bars rect', '#history li'].map((all) => document.querySelectorAll(all).length)")
+            .await,
+        json!([3, 2])
+    );
     look_at(&mut browser, "result").await;
     browser.follow("Sort by total").await;
     assert_eq!(browser.eval(ROWS).await[0], "=south\t-32");
@@ -91,20 +91,10 @@ async fn from_a_typing_error_to_a_download(by_keyboard: bool) {
     assert_eq!(rows[1], json!({"region": "=south", "total": -32}));
 
     browser.follow("SQL").await;
-    browser.write("[name=directory]", "/elsewhere").await;
-    browser.write("#script", "SELECT value FROM sales, range(60) ORDER BY value").await;
+    browser.write("#script", "SELECT id FROM 'sales.csv', range(60) ORDER BY id").await;
     run(&mut browser, "finished").await;
     browser.follow("after →").await;
-    assert_eq!(
-        browser.eval(ROWS).await[0],
-        "25",
-        "the view has stayed with its directory, and this is row 101"
-    );
-    std::fs::remove_file(cluster.dir().join("sales.csv")).unwrap();
-    browser.follow("SQL").await;
-    browser.write("#script", "DROP VIEW sales").await;
-    run(&mut browser, "finished").await;
-    assert_eq!(browser.eval("document.querySelectorAll('#tables summary').length").await, 0);
+    assert_eq!(browser.eval(ROWS).await[0], "25", "the directory has stayed, and this is row 101");
     assert_eq!(browser.complaints(&cluster.ui()), [""; 0]);
     browser.close().await;
 }
@@ -123,11 +113,10 @@ async fn from_a_typing_error_to_a_download_by_keyboard_alone() {
 async fn a_parquet_download_has_all_rows_with_their_values() {
     let cluster = Cluster::start(1, 2);
     let Some(mut browser) = open(&cluster, false).await else { return };
-    choose_firesteels_dialect(&mut browser).await;
-    let query = "SELECT value + 9007199254740993 AS n, CAST('12345678901234567890.123' AS DECIMAL(30, 3)) AS d, value / 7.0 AS f,
-        CAST('NaN' AS DOUBLE) AS nan, CAST('-inf' AS FLOAT) AS low, nullif(concat('ä\"', value % 2), 'ä\"1') AS s, DATE '2026-01-05' AS day,
-        TIMESTAMP '2026-01-05 01:02:03.000000004' AT TIME ZONE 'Asia/Tokyo' AS t, [value, NULL] AS a, named_struct('x', true) AS o,
-        X'00ff' AS b, INTERVAL '1 day' AS i, NULL AS nothing FROM range(12000) ORDER BY n";
+    let query = "SELECT id + 9007199254740993 AS n, CAST('12345678901234567890.123' AS DECIMAL(30, 3)) AS d, id / 7 AS f,
+        CAST('NaN' AS DOUBLE) AS nan, CAST('-inf' AS FLOAT) AS low, nullif(concat('ä\"', id % 2), 'ä\"1') AS s, DATE '2026-01-05' AS day,
+        TIMESTAMP '2026-01-05 01:02:03.000004+09:00' AS t, array(id, NULL) AS a, named_struct('x', true) AS o,
+        X'00ff' AS b, INTERVAL '1' DAY AS i, NULL AS nothing FROM range(12000) ORDER BY n";
     browser.write("#script", query).await;
     run(&mut browser, "finished").await;
     let file = cluster.dir().join("download.parquet");
@@ -142,7 +131,7 @@ async fn a_parquet_download_has_all_rows_with_their_values() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_table_of_sparks_dialect_is_browsed_and_read_by_the_other() {
+async fn a_table_is_made_browsed_and_queried() {
     let warehouse = tempfile::tempdir().unwrap();
     let flags = ["--warehouse", warehouse.path().to_str().unwrap()];
     // It starts a runtime of its own.
@@ -157,7 +146,6 @@ SELECT 1; SELECT amuont FROM shop.sales";
     run(&mut browser, "failed").await;
     assert_eq!(browser.eval(SELECTED).await, "amuont");
     assert_eq!(browser.eval(ROWS).await, json!(["1"]));
-    assert_eq!(browser.eval("document.querySelector('[name=dialect]').value").await, "spark");
     look_at(&mut browser, "spark").await;
 
     for link in ["Catalog", "shop"] {
@@ -183,7 +171,6 @@ SELECT 1; SELECT amuont FROM shop.sales";
 
     browser.follow("Query in the console").await;
     assert_eq!(browser.eval(&texts("#tables summary")).await, json!(["shop.regions", "shop.sales"]));
-    choose_firesteels_dialect(&mut browser).await;
     // The editor holds a query of the table already.
     browser.eval("document.querySelector('#script').value = ''").await;
     browser.write("#script", "SELECT * FROM shop.sales ORDER BY region").await;
@@ -206,7 +193,7 @@ async fn a_lake_table_shows_its_history_and_files_and_a_job_the_files_that_it_ha
              UPDATE {format} SET id = 4 WHERE region = 'south';
              SELECT * FROM {format} WHERE id = 4"
         );
-        let run = cluster.run(["--dialect", "spark", "--name", format, "-e", &statements]);
+        let run = cluster.run(["--name", format, "-e", &statements]);
         assert_eq!(run.code, 0, "{}", run.stderr);
         let status = named_application(&cluster, format);
         let jobs: Vec<&Value> = items(&status, "jobs").collect();

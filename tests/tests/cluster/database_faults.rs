@@ -139,15 +139,8 @@ impl Tables {
     }
 
     fn start(&self, statements: &str, id: &str, mode: &str) -> Started {
-        let mut submit = self.cluster.submit([
-            "--deploy-mode",
-            "cluster",
-            "--dialect",
-            "spark",
-            "-e",
-            statements,
-            "--properties-file",
-        ]);
+        let mut submit =
+            self.cluster.submit(["--deploy-mode", "cluster", "-e", statements, "--properties-file"]);
         submit.arg(self.cluster.dir().join("db.conf"));
         for setting in [
             format!("firesteel.write.id={id}"),

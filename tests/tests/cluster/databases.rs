@@ -85,7 +85,7 @@ on!(
     types_equal_sparks,
     tls_logins_and_rights,
     the_examples_run_twice,
-    the_default_dialect_reads_and_writes,
+    scripts_read_and_write_through_a_connection,
     no_password_is_shown_or_stored
 );
 on!(
@@ -171,10 +171,11 @@ fn the_examples_run_twice(site: &Site) {
     }
 }
 
-fn the_default_dialect_reads_and_writes(site: &Site) {
+fn scripts_read_and_write_through_a_connection(site: &Site) {
     let server = site.server.as_ref().unwrap();
-    let statements = "COPY (SELECT value AS id, 'a' AS s FROM range(3)) TO 'connection:db' STORED AS JDBC OPTIONS (dbtable 't', keys 'id');
-        CREATE EXTERNAL TABLE t STORED AS JDBC LOCATION 'connection:db' OPTIONS (dbtable 't', onConflict 'update');
+    let statements =
+        "CREATE TABLE db.public.t TBLPROPERTIES (keys 'id') AS SELECT id, 'a' AS s FROM range(3);
+        CREATE TEMPORARY VIEW t USING jdbc OPTIONS (connection 'db', dbtable 't', onConflict 'update');
         INSERT INTO t VALUES (2, 'b'), (3, 'b');
         INSERT INTO db.public.t VALUES (4, 'c');
         SELECT count(*) AS n, max(t.s) AS s FROM t JOIN db.public.t u ON t.id = u.id WHERE t.s <> 'a'";
@@ -185,14 +186,8 @@ fn the_default_dialect_reads_and_writes(site: &Site) {
     let home = site.cluster.script(".pgpass", &format!("*:{}:*:*:{}\n", server.port(), server.password()));
     std::fs::set_permissions(&home, std::os::unix::fs::PermissionsExt::from_mode(0o600)).unwrap();
     let url = format!("firesteel.connection.db.url={}?user={}", server.url(), server.user());
-    let mut open = site.cluster.submit([
-        "--dialect",
-        "spark",
-        "--conf",
-        &url,
-        "-e",
-        "START TRANSACTION; DELETE FROM db.t WHERE id = 4",
-    ]);
+    let mut open =
+        site.cluster.submit(["--conf", &url, "-e", "START TRANSACTION; DELETE FROM db.t WHERE id = 4"]);
     let run = Run::of(open.env("HOME", site.cluster.dir()).output().unwrap());
     assert!(run.code == 1 && run.stderr.contains("COMMIT or ROLLBACK"), "{}", run.stderr);
     let forgetful = "from pyspark.sql import SparkSession\nspark = SparkSession.builder.getOrCreate()\n\
@@ -244,8 +239,7 @@ spark.read.format("jdbc").options(connection="db", query="SELECT wait()").load()
         let routes = [
             "/",
             "/app/ID",
-            "/app/ID/job/0",
-            "/app/ID/job/1",
+            "/app/ID/statement/1",
             "/environment",
             "/api/v1/applications/ID/environment",
             "/api/v1/applications/ID/jobs",
@@ -270,8 +264,7 @@ spark.read.format("jdbc").options(connection="db", query="SELECT wait()").load()
     let view = format!(
         "CREATE TEMPORARY VIEW v USING jdbc OPTIONS (url '{url}', dbtable 't', user '{user}', password '{password}'); SELECT * FROM v"
     );
-    let mut statements =
-        cluster.submit(["--deploy-mode", "cluster", "--dialect", "spark", "--name", "statements"]);
+    let mut statements = cluster.submit(["--deploy-mode", "cluster", "--name", "statements"]);
     printed(statements.arg(cluster.script("secret.sql", &view)));
     let statements = named_application(cluster, "statements");
     let page = cluster.get(&cluster.ui(), &format!("/app/{}", statements["id"].as_str().unwrap())).unwrap();

@@ -20,8 +20,8 @@ fn check(cluster: &Cluster, name: &str) -> Command {
     with_delta(cluster, &file(&format!("delta/checks/{name}.py")))
 }
 
-fn sql(cluster: &Cluster, dialect: &str, statements: &str) -> Run {
-    let mut submit = cluster.submit(["-o", "csv", "--dialect", dialect, "-e", statements]);
+fn sql(cluster: &Cluster, statements: &str) -> Run {
+    let mut submit = cluster.submit(["-o", "csv", "-e", statements]);
     Run::of(s3::reach(&mut submit, NO_STORE).current_dir(cluster.dir()).output().expect("submit runs"))
 }
 
@@ -59,25 +59,23 @@ fn tables_that_spark_has_made_are_read_and_changed() {
 }
 
 #[test]
-fn the_default_dialect_reads_and_appends_and_no_parquet_write_bypasses_the_log() {
+fn a_quoted_path_reads_a_table_and_no_parquet_write_bypasses_the_log() {
     let cluster = Cluster::start(2, 1);
-    let run = |dialect, statements| sql(&cluster, dialect, statements);
-    last_rows(&run(
-        "firesteel",
-        "COPY (SELECT value AS n FROM generate_series(1, 4)) TO 'lake/t/' STORED AS DELTA",
-    ));
-    last_rows(&run("spark", "DELETE FROM delta.`lake/t` WHERE n = 2"));
-    let append = "CREATE EXTERNAL TABLE t STORED AS DELTA LOCATION 'lake/t/'; INSERT INTO t VALUES (10); SELECT sum(n) AS total FROM t";
-    assert_eq!(last_rows(&run("firesteel", append)), "total\n18");
-    for (dialect, statement, cause) in [
-        ("firesteel", "COPY (SELECT 1 AS n) TO 'lake/t/' STORED AS PARQUET", "Delta"),
-        ("spark", "SELECT * FROM parquet.`lake/t`", "Delta"),
-        ("spark", "CREATE TEMP VIEW v AS SELECT 1; SELECT * FROM v VERSION AS OF 0", "no lake table"),
+    let run = |statements| sql(&cluster, statements);
+    last_rows(&run("CREATE TABLE delta.`lake/t` USING delta AS SELECT id AS n FROM range(1, 5);
+         DELETE FROM delta.`lake/t` WHERE n = 2; INSERT INTO delta.`lake/t` VALUES (10)"));
+    for (statement, cause) in [
+        (
+            "CREATE TABLE plain (n BIGINT) USING parquet LOCATION 'lake/t'; INSERT INTO plain VALUES (1)",
+            "Delta",
+        ),
+        ("SELECT * FROM parquet.`lake/t`", "Delta"),
+        ("CREATE TEMP VIEW v AS SELECT 1; SELECT * FROM v VERSION AS OF 0", "no lake table"),
     ] {
-        let refused = run(dialect, statement);
+        let refused = run(statement);
         assert!(refused.code == 1 && refused.stderr.contains(cause), "{statement}: {}", refused.stderr);
     }
-    assert_eq!(last_rows(&run("firesteel", "SELECT sum(n) AS total FROM 'lake/t/'")), "total\n18");
+    assert_eq!(last_rows(&run("SELECT sum(n) AS total FROM 'lake/t/'")), "total\n18");
 }
 
 #[test]
@@ -109,7 +107,7 @@ fn dbts_incremental_models_and_snapshots_run_twice() {
 #[test]
 fn a_value_that_does_not_fit_and_a_random_condition_change_nothing() {
     let cluster = Cluster::start(1, 1);
-    let run = |statements| sql(&cluster, "spark", statements);
+    let run = |statements| sql(&cluster, statements);
     last_rows(&run(
         "CREATE TABLE delta.`lake/t` (n INT, s VARCHAR(3)) USING delta; INSERT INTO delta.`lake/t` VALUES (1, 'a')",
     ));
@@ -141,5 +139,5 @@ fn a_condition_that_is_null_through_a_subquery_deletes_nothing() {
         DELETE FROM delta.`lake/t` WHERE n NOT IN (SELECT * FROM VALUES (1), (NULL));
         DELETE FROM delta.`lake/t` WHERE n NOT IN (SELECT 1) AND n < (SELECT max(n) FROM delta.`lake/t`);
         SELECT count(*) AS rows, sum(n) AS total FROM delta.`lake/t`";
-    assert_eq!(last_rows(&sql(&Cluster::start(1, 1), "spark", statements)), "rows,total\n3,5");
+    assert_eq!(last_rows(&sql(&Cluster::start(1, 1), statements)), "rows,total\n3,5");
 }

@@ -7,6 +7,7 @@ use firesteel_tests::cluster::{Cluster, Started, executor_number};
 use firesteel_tests::hold;
 use firesteel_tests::procs::wait_for;
 use firesteel_tests::status::{ask, items, named_application, stages, status};
+use firesteel_tests::suite::ones;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -132,11 +133,11 @@ fn an_executor_that_is_given_back_serves_another_application() {
 
 /// Many map tasks that stand still by the first signals, then one reduce task that does by the second.
 fn two_waves(cluster: &Cluster, flags: &str) -> (Started, [std::path::PathBuf; 2]) {
-    let table = cluster.script("ones.csv", &format!("v\n{}", "1\n".repeat(60_000)));
+    let table = ones(cluster);
     let signals = ["map", "reduce"].map(|name| hold::signals(cluster, name));
-    let [table, map, reduce] = [&table, &signals[0], &signals[1]].map(|path| path.display());
+    let [map, reduce] = signals.each_ref().map(|path| path.display());
     let sql = format!(
-        "SELECT test_hold(n, 60000, '{reduce}') AS n FROM (SELECT v, count(*) AS n FROM '{table}' WHERE test_hold(v, 1, '{map}') > 0 GROUP BY v)"
+        "{table}SELECT test_hold(n, 60000, '{reduce}') AS n FROM (SELECT v, count(*) AS n FROM ones WHERE test_hold(v, 1, '{map}') > 0 GROUP BY v)"
     );
     let mut submit = cluster.submit(flags.split(' ').chain(["--name", "waves", "-o", "csv"]));
     for setting in
@@ -256,17 +257,13 @@ fn a_busy_application_shrinks_for_one_that_waits() {
 #[test]
 fn a_query_is_pipelined_while_its_application_is_alone_and_gives_way_in_stages() {
     let cluster = Cluster::start(2, 1);
-    let table = cluster.script("ones.csv", &format!("v\n{}", "1\n".repeat(60_000)));
+    let table = ones(&cluster);
     let [growing, alone] = ["growing", "alone"].map(|name| hold::signals(&cluster, name));
     let count = |signals: &std::path::Path| {
-        format!(
-            "SELECT count(*) AS n FROM '{}' WHERE test_hold(v, 1, '{}') > 0;",
-            table.display(),
-            signals.display()
-        )
+        format!("SELECT count(*) AS n FROM ones WHERE test_hold(v, 1, '{}') > 0;", signals.display())
     };
     // Rows to be cached are made in stages, which bring a second executor.
-    let sql = format!("CACHE TABLE counted AS {} {}", count(&growing), count(&alone));
+    let sql = format!("{table}CACHE TABLE counted AS {} {}", count(&growing), count(&alone));
     let mut submit = cluster.submit(["--name", "counts", "-o", "csv", "-e", &sql]);
     for setting in [
         "spark.dynamicAllocation.enabled=true",

@@ -1,4 +1,4 @@
-//! Excel's workbooks, read by executors from both dialects.
+//! Excel's workbooks, read by executors.
 
 use firesteel_tests::cluster::{Cluster, Run};
 use firesteel_tests::matrix::SPREAD;
@@ -17,8 +17,7 @@ fn workbooks_give_their_rows_or_say_why_not() {
 
     let at = home.path().display();
     let sql = |mode: &str, options: &str, statement: &str| {
-        let table =
-            format!("CREATE EXTERNAL TABLE t STORED AS EXCEL LOCATION '{at}/monthly/' OPTIONS ({options})");
+        let table = format!("CREATE TEMPORARY VIEW t USING excel OPTIONS (path '{at}/monthly/', {options})");
         let (mode, script) = (format!("firesteel.execution.mode={mode}"), format!("{table}; {statement}"));
         cluster.run(SPREAD.iter().chain(&["-q", "-o", "csv", "--conf", &mode, "-e", &script]))
     };
@@ -26,10 +25,9 @@ fn workbooks_give_their_rows_or_say_why_not() {
         let run = sql(mode, "'sheet' 'S', 'inferSchema' 'true'", "SELECT * FROM t ORDER BY id");
         assert_eq!(run.stdout, "id,n,month\n1,10.0,1\n2,2.5,2\n", "{}", run.stderr);
     }
-    let copy = format!("COPY t TO '{at}/out/' STORED AS EXCEL");
+    let copy = format!("INSERT OVERWRITE DIRECTORY '{at}/out/' USING excel SELECT * FROM t");
     for (options, statement, why) in [
         ("'shet' 'S'", "SELECT 1", "did you mean sheet?"),
-        ("'sheet' 'S'", "INSERT INTO t VALUES ('3', '4', 5)", "writing as excel is not supported"),
         ("'sheet' 'S'", &copy, "writing as excel is not supported"),
     ] {
         let run = sql("auto", options, statement);

@@ -23,7 +23,7 @@ fn join(condition: &str) -> String {
 }
 
 fn submit(cluster: &Cluster, sql: &str, with: &[&str]) -> Started {
-    let script = cluster.script("query.sql", &format!("{}{sql}", TPCH.tables(&TPCH.data(0.01))));
+    let script = cluster.script("query.sql", &format!("{}{sql}", TPCH.views(&TPCH.data(0.01))));
     let flags = ["--deploy-mode", "cluster", "-o", "csv", "--conf", "firesteel.test.functions=true"];
     Started::of(cluster.submit(flags.iter().chain(with)).arg(&script))
 }
@@ -41,7 +41,7 @@ fn on_both(cluster: &Cluster, sql: &str, with: &[&str]) -> String {
     // Text, which is cut into tasks wherever that may be; the rows of a small Parquet file are all in one.
     let ones = cluster.script("ones.csv", &format!("1,{}\n", "x".repeat(1021)).repeat(2048));
     let first = format!(
-        "CREATE EXTERNAL TABLE ones (k BIGINT, padding TEXT) STORED AS CSV LOCATION '{}' OPTIONS ('format.has_header' 'false');
+        "CREATE TEMPORARY VIEW ones (k BIGINT, padding STRING) USING csv OPTIONS (path '{}');
          CACHE TABLE counted AS SELECT count(*) AS n FROM ones WHERE test_hold(k, 1, '{}') > 0;\n",
         ones.display(),
         signals.path().display()

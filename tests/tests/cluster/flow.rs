@@ -3,7 +3,7 @@
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::csv;
 use firesteel_tests::flow::{self, Flow};
-use firesteel_tests::suite::TPCH;
+use firesteel_tests::suite::{TPCH, in_sparks_sql};
 
 const BOUNDS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/flow.csv");
 /// Set, the test writes the bounds anew.
@@ -16,9 +16,9 @@ const RUNS: usize = 5;
 /// By query. A single executor, because a plan depends on how many have come when it is made.
 fn flows(mode: &str) -> Vec<Flow> {
     let cluster = Cluster::start(1, 2);
-    let (tables, queries) = (TPCH.tables(&TPCH.data(0.01)), TPCH.queries());
+    let (tables, queries) = (TPCH.views(&TPCH.data(0.01)), TPCH.queries());
     // At this scale q17 would find no part, and how far its other scans come before that ends it is a matter of time.
-    let sql = queries.join(";\n").replace("'MED BOX'", "'LG BOX'");
+    let sql = in_sparks_sql(&queries.join(";\n")).replace("'MED BOX'", "'LG BOX'");
     let script = cluster.script("tpch.sql", &(tables.clone() + &sql));
     let watcher = flow::of_first_application(&cluster);
     let mode = format!("firesteel.execution.mode={mode}");
@@ -29,8 +29,9 @@ fn flows(mode: &str) -> Vec<Flow> {
         &script,
         &[&flags[..], &["--num-executors", "1", "--executor-cores", "2"]].concat(),
     );
-    let mut statements = watcher.join().unwrap().into_iter().skip(tables.lines().count());
-    queries.iter().map(|text| statements.by_ref().take(text.split(';').count()).sum()).collect()
+    let flows = watcher.join().unwrap();
+    assert_eq!(flows.len(), queries.len(), "each query is one job");
+    flows
 }
 
 /// By query, as the columns of the file.

@@ -1,4 +1,4 @@
-//! Table formats on executors: one implementation serves both dialects and programs, all tasks write, and a write commits once.
+//! Table formats on executors: one implementation serves scripts and programs, all tasks write, and a write commits once.
 
 use firesteel_tests::cluster::{Cluster, Started, example};
 use firesteel_tests::{hold, procs};
@@ -9,11 +9,12 @@ use std::path::Path;
 
 const ROWS: u64 = 4000;
 /// So that a few kilobytes are worth several tasks.
-const FLAGS: [&str; 8] = [
+const FLAGS: [&str; 9] = [
     "--conf",
     "firesteel.test.functions=true",
     "--conf",
     "firesteel.scan.bytesPerPartition=1k",
+    "--conf=spark.sql.files.openCostInBytes=0",
     "-q",
     "-o",
     "csv",
@@ -31,8 +32,8 @@ fn numbers(cluster: &Cluster) -> String {
     format!("'{}/'", directory.display())
 }
 
-fn sql(cluster: &Cluster, dialect: &[&str], statements: &str) -> String {
-    let run = cluster.run(FLAGS.iter().chain(dialect).chain(&["-e", statements]));
+fn sql(cluster: &Cluster, statements: &str) -> String {
+    let run = cluster.run(FLAGS.iter().chain(&["-e", statements]));
     assert_eq!(run.code, 0, "{statements}: {}\n{}", run.stderr, cluster.logs());
     run.stdout
 }
@@ -68,39 +69,35 @@ fn a_connector_in_one_file_is_created_altered_and_merged_into() {
             WHEN NOT MATCHED THEN INSERT *;
         SELECT * FROM t ORDER BY id";
 
-    assert_eq!(sql(&cluster, &["--dialect", "spark"], statements), "id,v,n\n1,a,\n2,B,20\n4,D,40\n");
+    assert_eq!(sql(&cluster, statements), "id,v,n\n1,a,\n2,B,20\n4,D,40\n");
 
-    let refused = cluster.run(FLAGS.iter().chain(&["--dialect", "spark", "-e", "OPTIMIZE t"]));
+    let refused = cluster.run(FLAGS.iter().chain(&["-e", "OPTIMIZE t"]));
     assert!(refused.stderr.contains("has no OPTIMIZE"), "{}", refused.stderr);
 }
 
 #[test]
-fn a_format_of_the_registry_serves_both_dialects_and_programs() {
+fn a_format_of_the_registry_serves_scripts_and_programs() {
     let warehouse = tempfile::tempdir().unwrap();
     let cluster =
         Cluster::start_replicated_with(1, 2, 1, &["--warehouse", warehouse.path().to_str().unwrap()]);
     let (numbers, table) = (numbers(&cluster), cluster.dir().join("t"));
-    let (spark, at) = (["--dialect", "spark"], table.display());
-    let declare = format!("CREATE EXTERNAL TABLE t STORED AS TEST_LOG LOCATION '{at}/'");
+    let at = table.display();
 
-    let default = format!(
-        "COPY (SELECT * FROM {numbers}) TO '{at}/' STORED AS TEST_LOG; {declare}; INSERT INTO t SELECT * FROM t; {TOTALS} t;
+    let script = format!(
+        "CREATE TABLE t USING test_log LOCATION '{at}' AS SELECT * FROM {numbers}; INSERT INTO t SELECT * FROM t; {TOTALS} t;
          EXPLAIN SELECT count(*) FROM t"
     );
-    let printed = sql(&cluster, &[], &default);
+    let printed = sql(&cluster, &script);
     assert!(printed.starts_with(&totals(2)), "{printed}");
-    assert!(
-        printed.contains("SplitScanExec: format=test_log, table=t") && printed.contains("t1:"),
-        "{printed}"
-    );
+    assert!(printed.contains("SplitScanExec: format=test_log") && printed.contains("t1:"), "{printed}");
 
-    let in_spark = format!(
+    let again = format!(
         "CREATE TABLE shared USING test_log LOCATION '{at}'; INSERT INTO shared SELECT id FROM range({ROWS}); {TOTALS} test_log.`{at}`"
     );
-    assert!(sql(&cluster, &spark, &in_spark).ends_with(&totals(3)));
+    assert!(sql(&cluster, &again).ends_with(&totals(3)));
 
     let program = |statement: &str| {
-        let run = cluster.run(FLAGS[..4].iter().copied().chain([
+        let run = cluster.run(FLAGS[..5].iter().copied().chain([
             example("total").to_str().unwrap(),
             "2",
             statement,
@@ -108,8 +105,8 @@ fn a_format_of_the_registry_serves_both_dialects_and_programs() {
         assert_eq!(run.code, 0, "{statement}: {}", run.stderr);
         run.stdout
     };
-    program(&format!("COPY (SELECT * FROM {numbers}) TO '{at}/' STORED AS TEST_LOG"));
-    assert_eq!(sql(&cluster, &[], &format!("{declare}; {TOTALS} t")), totals(4));
+    program(&format!("INSERT INTO t SELECT * FROM {numbers}"));
+    assert_eq!(sql(&cluster, &format!("{TOTALS} t")), totals(4));
     assert_eq!(program("SELECT count(n) FROM shared"), format!("{}\n", 4 * ROWS));
 
     // Each task has two partitions, and each partition a file.
@@ -127,11 +124,12 @@ fn a_write_commits_once_although_an_executor_is_killed() {
             (cluster.dir().join(&name), hold::signals(&cluster, &format!("signals-{name}")));
         let (at, mode) = (table.display(), format!("firesteel.execution.mode={mode}"));
         let script = format!(
-            "COPY (SELECT test_hold(n, 7, '{}') AS n FROM {numbers}) TO '{at}/' STORED AS {format};
-             CREATE EXTERNAL TABLE t STORED AS {format} LOCATION '{at}/'; {TOTALS} t",
+            "DROP TABLE IF EXISTS t;
+             CREATE TABLE t USING {format} LOCATION '{at}' AS SELECT test_hold(n, 7, '{}') AS n FROM {numbers}; {TOTALS} t",
             signals.display()
         );
-        let submit = Started::of(&mut cluster.submit(FLAGS.iter().chain(&["--conf", &mode, "-e", &script])));
+        let mut submit = cluster.submit(FLAGS.iter().chain(&["--conf", &mode, "-e", &script]));
+        let submit = Started::of(submit.current_dir(cluster.dir()));
         let victim = *hold::wait(&cluster, &signals, 1).first().unwrap();
         procs::kill(cluster.executor(victim).pid, Signal::KILL);
         hold::go(&signals);
@@ -142,7 +140,8 @@ fn a_write_commits_once_although_an_executor_is_killed() {
         } else {
             let names = std::fs::read_dir(&table)
                 .unwrap()
-                .map(|file| file.unwrap().file_name().into_string().unwrap());
+                .map(|file| file.unwrap().file_name().into_string().unwrap())
+                .filter(|name| name != "_SUCCESS");
             let partitions: BTreeSet<String> =
                 names.map(|name| name[.."part-00000".len()].to_owned()).collect();
             assert!(

@@ -16,8 +16,7 @@ impl Team {
     }
 
     fn sql(&self, user: &str, script: &str) -> Result<String, String> {
-        let flags =
-            ["--deploy-mode=cluster", "--num-executors=1", "--dialect=spark", "-o", "csv", "-e", script];
+        let flags = ["--deploy-mode=cluster", "--num-executors=1", "-o", "csv", "-e", script];
         let run = self.0.run_as(user, &flags);
         if run.code == 0 { Ok(run.stdout) } else { Err(run.stderr) }
     }
@@ -89,8 +88,7 @@ fn a_replacement_keeps_owner_and_grants_and_a_copy_has_its_own() {
             .ends_with("Key\nana,OWN,TABLE,default.t\nben,MANAGE,TABLE,default.t\n")
     );
     let script = "REVOKE ALL PRIVILEGES ON t FROM ben; REVOKE SELECT ON t FROM Ben; SHOW GRANTS ON u";
-    let revoked =
-        team.0.run_as("ana", &["--deploy-mode=cluster", "--dialect=spark", "-o", "csv", "-e", script]);
+    let revoked = team.0.run_as("ana", &["--deploy-mode=cluster", "-o", "csv", "-e", script]);
     assert!(revoked.stdout.ends_with("Key\nben,OWN,TABLE,default.u\n"), "{}", revoked.stderr);
     for notice in ["running applications of ben may go on reading", "Ben had no such privilege"] {
         assert!(revoked.stderr.contains(notice), "{}", revoked.stderr);
@@ -123,7 +121,7 @@ fn tables_that_grants_do_not_guard_are_told() {
     let Some(team) = Team::start() else { return };
     let create = |table: &str, flags: &[&str]| {
         let mut command = team.0.submit(flags);
-        command.args(["--dialect=spark", "-e", &format!("CREATE TABLE {table} AS SELECT 1 AS id")]);
+        command.args(["-e", &format!("CREATE TABLE {table} AS SELECT 1 AS id")]);
         Run::of(team.0.equip(&mut command, "ana").current_dir(team.0.dir()).output().unwrap())
     };
     assert!(!create("guarded", &[]).stderr.contains("no grant guards it"));

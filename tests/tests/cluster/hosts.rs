@@ -44,12 +44,7 @@ fn a_broadcast_crosses_the_network_once_for_each_executor() {
             names.display()
         );
         let before = hosts.usage();
-        let flags = [
-            "--dialect=spark",
-            "--num-executors=2",
-            "--executor-cores=2",
-            "--conf=firesteel.execution.mode=staged",
-        ];
+        let flags = ["--num-executors=2", "--executor-cores=2", "--conf=firesteel.execution.mode=staged"];
         let result = hosts.cluster.csv("client", &hosts.cluster.script("join.sql", &query), &flags);
         assert_eq!(result, "n,has_names\n2400,true\n");
         let sent = hosts.usage().since(before).sent_bytes;

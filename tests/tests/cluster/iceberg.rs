@@ -28,12 +28,12 @@ fn recorded(format: Format) -> String {
 }
 
 /// With a catalog `lake` in the cluster's directory.
-fn sql(cluster: &Cluster, format: Format, dialect: &str, statements: &str) -> Run {
+fn sql(cluster: &Cluster, format: Format, statements: &str) -> Run {
     let mut submit =
         cluster.submit(format.settings(&format!("{}/{}", cluster.dir().display(), format.name())));
     Run::of(
         submit
-            .args(["-o", "csv", "--dialect", dialect, "-e", statements])
+            .args(["-o", "csv", "-e", statements])
             .current_dir(cluster.dir())
             .output()
             .expect("submit runs"),
@@ -114,38 +114,31 @@ fn paimon_tables_that_spark_has_made_are_read_and_changed() {
 }
 
 #[test]
-fn both_dialects_share_tables_of_catalogs_of_the_warehouse_and_in_directories() {
+fn tables_of_catalogs_of_the_warehouse_and_in_directories_are_read_and_written() {
     let cluster = Cluster::start(2, 1);
     for format in [Format::Iceberg, Format::Paimon] {
-        let (run, name) =
-            (|dialect, statements: &str| sql(&cluster, format, dialect, statements), format.name());
-        last_rows(run(
-            "firesteel",
-            &format!("COPY (SELECT value AS n FROM generate_series(1, 4)) TO 'of_{name}/' STORED AS {name}"),
-        ));
-        last_rows(run(
-            "spark",
-            &format!(
-                "DELETE FROM {name}.`./of_{name}` WHERE n = 2; CREATE DATABASE lake.db;
-                CREATE TABLE lake.db.t PARTITIONED BY (odd) AS SELECT n, n % 2 AS odd FROM {name}.`./of_{name}`;
-                CREATE TABLE {name}_t USING {name} AS SELECT 100L AS n; ALTER TABLE {name}_t ADD COLUMN s STRING"
-            ),
-        ));
+        let (run, name) = (|statements: &str| sql(&cluster, format, statements), format.name());
+        last_rows(run(&format!(
+            "CREATE TABLE of_{name} USING {name} LOCATION 'of_{name}' AS SELECT id AS n FROM range(1, 5);
+             DELETE FROM {name}.`./of_{name}` WHERE n = 2; CREATE DATABASE lake.db;
+             CREATE TABLE lake.db.t PARTITIONED BY (odd) AS SELECT n, n % 2 AS odd FROM {name}.`./of_{name}`;
+             CREATE TABLE {name}_t USING {name} AS SELECT 100L AS n; ALTER TABLE {name}_t ADD COLUMN s STRING"
+        )));
         let totals = format!(
             "INSERT INTO lake.db.t VALUES (10, 0); INSERT INTO {name}_t VALUES (1, 'a'); SELECT (SELECT sum(n) FROM 'of_{name}/') AS a,
             (SELECT sum(n) FROM lake.db.t WHERE odd = 0) AS b, (SELECT sum(n) FROM {name}_t) AS c"
         );
-        assert_eq!(last_rows(run("firesteel", &totals)), "a,b,c\n8,14,101");
-        for (dialect, statement) in [
-            ("firesteel", format!("COPY (SELECT 1 AS n) TO 'of_{name}/' STORED AS PARQUET")),
-            ("spark", format!("SELECT * FROM parquet.`./of_{name}`")),
+        assert_eq!(last_rows(run(&totals)), "a,b,c\n8,14,101");
+
+        for statement in [
+            format!(
+                "CREATE TABLE plain_{name} (n BIGINT) USING parquet LOCATION 'of_{name}'; INSERT INTO plain_{name} VALUES (1)"
+            ),
+            format!("SELECT * FROM parquet.`./of_{name}`"),
         ] {
-            let refused = run(dialect, &statement);
-            assert!(
-                refused.code == 1 && refused.stderr.to_lowercase().contains(&format!("a table of {name}")),
-                "{}",
-                refused.stderr
-            );
+            let refused = run(&statement);
+            let is_named = refused.stderr.to_lowercase().contains(&format!("a table of {name}"));
+            assert!(refused.code == 1 && is_named, "{}", refused.stderr);
         }
     }
 }
@@ -157,7 +150,6 @@ fn what_is_not_supported_is_refused_by_name_and_changes_nothing() {
         last_rows(sql(
             &cluster,
             format,
-            "spark",
             "CREATE DATABASE lake.db; CREATE TABLE lake.db.t PARTITIONED BY (p) AS SELECT 1 AS n, 'a' AS p",
         ));
     }
@@ -208,18 +200,18 @@ fn what_is_not_supported_is_refused_by_name_and_changes_nothing() {
         ),
         (Format::Paimon, "CREATE OR REPLACE TABLE lake.db.t AS SELECT 2 AS other", "DROP TABLE first"),
     ] {
-        let refused = sql(&cluster, format, "spark", statement);
+        let refused = sql(&cluster, format, statement);
         assert!(refused.code == 1 && refused.stderr.contains(cause), "{statement}: {}", refused.stderr);
     }
     for format in [Format::Iceberg, Format::Paimon] {
-        assert_eq!(last_rows(sql(&cluster, format, "spark", "SELECT * FROM lake.db.t")), "n,p\n1,a");
+        assert_eq!(last_rows(sql(&cluster, format, "SELECT * FROM lake.db.t")), "n,p\n1,a");
     }
 }
 
 #[test]
 fn old_files_of_a_paimon_column_are_read_only_if_its_type_was_widened() {
     let cluster = Cluster::start(1, 1);
-    let run = |statements| sql(&cluster, Format::Paimon, "spark", statements);
+    let run = |statements| sql(&cluster, Format::Paimon, statements);
     let widened = run("CREATE DATABASE lake.db; CREATE TABLE lake.db.t AS SELECT 7 AS n;
         ALTER TABLE lake.db.t ALTER COLUMN n TYPE BIGINT; SELECT * FROM lake.db.t WHERE n > 6");
     assert_eq!(last_rows(widened), "n\n7");
@@ -234,7 +226,7 @@ fn old_files_of_a_paimon_column_are_read_only_if_its_type_was_widened() {
 fn set_does_not_show_the_token_of_a_catalog() {
     let cluster = Cluster::start(1, 1);
     let statements = "SET spark.sql.catalog.other.token=hunter2; SET spark.sql.catalog.other.token; SET";
-    let shown = sql(&cluster, Format::Iceberg, "spark", statements);
+    let shown = sql(&cluster, Format::Iceberg, statements);
     assert_eq!(shown.stdout.matches("spark.sql.catalog.other.token,*").count(), 2, "{}", shown.stdout);
     assert!(!shown.stdout.contains("hunter2"), "{}", shown.stdout);
 }

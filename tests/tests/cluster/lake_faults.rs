@@ -99,7 +99,7 @@ impl Lake {
 
     fn sql(&self, proxy: Option<&StandIn>, statements: &str) -> Command {
         let mut submit = self.submit(proxy);
-        submit.args(["--num-executors", "1", "--dialect", "spark", "-o", "csv", "-e", statements]);
+        submit.args(["--num-executors", "1", "-o", "csv", "-e", statements]);
         submit
     }
 
@@ -511,7 +511,7 @@ fn opening_a_table_takes_no_more_requests_after_many_commits(format: Format) {
         let (last, proxy) = (*commits.end(), StandIn::start(move |_, request| request.pass(port)));
         let commits: String = commits.map(|n| format!("INSERT OVERWRITE {table} VALUES ({n});\n")).collect();
         let script = lake.cluster.script("commits.sql", &format!("{first}{commits}"));
-        printed(lake.submit(None).args(["--num-executors", "1", "--dialect", "spark"]).arg(script));
+        printed(lake.submit(None).args(["--num-executors", "1"]).arg(script));
         assert_eq!(
             last_row(&mut lake.sql(Some(&proxy), &format!("SELECT sum(n) FROM {table}"))),
             last.to_string()

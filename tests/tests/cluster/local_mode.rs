@@ -48,7 +48,7 @@ sys.exit(int(sys.argv[1]))";
 #[test]
 fn sql_has_the_rows_of_one_process_in_both_modes() {
     let home = tempfile::tempdir().unwrap();
-    let sql = TPCH.tables(&TPCH.data(0.01))
+    let sql = TPCH.views(&TPCH.data(0.01))
         + "CACHE TABLE joined AS SELECT * FROM lineitem JOIN orders ON l_orderkey = o_orderkey;
            SELECT l_orderkey, l_linenumber, o_comment FROM joined ORDER BY 1, 2";
     std::fs::write(home.path().join("join.sql"), sql).unwrap();
@@ -68,7 +68,7 @@ fn sql_has_the_rows_of_one_process_in_both_modes() {
 #[test]
 fn mistakes_and_time_limits_have_their_exit_codes() {
     let home = tempfile::tempdir().unwrap();
-    let endless = "SELECT sum(value % 7) FROM range(1000000000000)";
+    let endless = "SELECT sum(id % 7) FROM range(1000000000000)";
     for (arguments, code, words) in [
         (&["-e", "SELECT nothing"][..], 1, "nothing"),
         (&["--timeout", "1s", "-e", endless], 124, "did not end within"),

@@ -1,6 +1,5 @@
 //! Scans of so many files that the driver plans them in bundles.
 
-use firesteel_tests::Share;
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::hosts::{link_copies, write_parquet};
 
@@ -25,17 +24,10 @@ fn table(cluster: &Cluster) -> String {
 fn each_file_is_read_once_with_its_own_partition_and_name() {
     let cluster = Cluster::start(2, 1);
     let table = table(&cluster);
-    let plain = format!(
-        "CREATE EXTERNAL TABLE t (v BIGINT, day INT) STORED AS PARQUET PARTITIONED BY (day) WITH ORDER (v) LOCATION '{table}/';
-         SELECT count(*) AS n, count(*) FILTER (WHERE v = 10 * day) AS a, count(*) AS b FROM t;"
-    );
     let numbered = format!(
         "SELECT count(DISTINCT id) AS n, count_if(v = 10 * day) AS a, count(DISTINCT path) AS b
          FROM (SELECT *, monotonically_increasing_id() AS id, _metadata.file_path AS path FROM parquet.`{table}`)"
     );
-    for dialect in Share::half().take(["firesteel", "spark"]) {
-        let script = cluster.script("many.sql", if dialect == "spark" { &numbered } else { &plain });
-        let result = cluster.csv("client", &script, &["--dialect", dialect, "--num-executors=2"]);
-        assert_eq!(result, format!("n,a,b\n{FILES},{FILES},{FILES}\n"), "{dialect}");
-    }
+    let result = cluster.csv("client", &cluster.script("many.sql", &numbered), &["--num-executors=2"]);
+    assert_eq!(result, format!("n,a,b\n{FILES},{FILES},{FILES}\n"));
 }

@@ -136,7 +136,7 @@ fn three_founders_make_one_cluster_in_any_order_and_survive_a_restart_of_all() {
 #[test]
 fn a_query_that_spans_two_leader_kills_ends_right_and_without_a_restart() {
     let mut cluster = Cluster::start_replicated(3, 2, 2);
-    let tables = TPCH.tables(&TPCH.data(0.01));
+    let tables = TPCH.views(&TPCH.data(0.01));
     let join = self_join("true");
     let once = cluster.script("once.sql", &format!("{tables}{join}"));
     let expected = cluster.csv("cluster", &once, &[]);
@@ -651,7 +651,7 @@ fn a_supervised_driver_is_started_again_and_never_twice_at_once() {
         "{}SELECT sum(a.l_orderkey % 7 + b.l_partkey % 5 + c.l_suppkey % 3)
            FROM lineitem a JOIN lineitem b ON a.l_linenumber = b.l_linenumber
            JOIN lineitem c ON b.l_linenumber = c.l_linenumber;\n",
-        TPCH.tables(&data)
+        TPCH.views(&data)
     );
     let script = cluster.script("endless.sql", &sql);
     let flags = ["--deploy-mode", "cluster", "--detach", "--supervise", "-q"].map(std::ffi::OsStr::new);

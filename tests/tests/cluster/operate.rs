@@ -14,7 +14,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 
 /// A query of two stages that stands still where its tasks come across `hold`, until there is a file `go` in `signals`.
 fn query(signals: &Path, in_map: bool) -> String {
-    let tables = TPCH.tables(&TPCH.data(0.01));
+    let tables = TPCH.views(&TPCH.data(0.01));
     let dir = signals.display();
     let (map, reduce) = match in_map {
         true => {
@@ -30,7 +30,7 @@ fn query(signals: &Path, in_map: bool) -> String {
 }
 
 fn expected(cluster: &Cluster) -> String {
-    let tables = TPCH.tables(&TPCH.data(0.01));
+    let tables = TPCH.views(&TPCH.data(0.01));
     let sql =
         "SELECT l_linenumber AS k, count(*) AS n, sum(l_quantity) AS q FROM lineitem GROUP BY k ORDER BY k;";
     let script = cluster.script("expected.sql", &format!("{tables}{sql}\n"));

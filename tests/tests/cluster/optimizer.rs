@@ -1,6 +1,7 @@
 //! The rules of `engine/execution/optimizer`: they apply where they should, and each statement has the rows that it has without them.
 
 use firesteel_tests::cluster::{Cluster, Started, binary};
+use firesteel_tests::suite::{SPREAD_SMALL_TABLES, parquet_view};
 use firesteel_tests::{Share, hold};
 use std::path::Path;
 use std::process::Command;
@@ -9,15 +10,15 @@ use std::process::Command;
 const TABLES: [(&str, &str); 5] = [
     (
         "sale",
-        "SELECT value AS id, CAST(nullif(value % 53, 52) AS INT) AS item, CAST(CASE WHEN value = 0 THEN 99 ELSE nullif(value % 11, 10) END AS INT) AS shop,
-            CAST(CASE WHEN value % 53 = 7 THEN NULL WHEN value = 0 THEN 0 ELSE value % 9 + 1 END AS INT) AS qty,
-            CAST((value % 997 - 600) / 7.0 AS DECIMAL(7, 2)) AS price, value / 10.0 AS weight,
-            CASE WHEN value % 53 = 51 THEN 9000000000000000000 ELSE 1 END AS huge FROM range(6000)",
+        "SELECT id, CAST(nullif(id % 53, 52) AS INT) AS item, CAST(CASE WHEN id = 0 THEN 99 ELSE nullif(id % 11, 10) END AS INT) AS shop,
+            CAST(CASE WHEN id % 53 = 7 THEN NULL WHEN id = 0 THEN 0 ELSE id % 9 + 1 END AS INT) AS qty,
+            CAST((id % 997 - 600) / 7.0 AS DECIMAL(7, 2)) AS price, id / 10 AS weight,
+            CASE WHEN id % 53 = 51 THEN 9000000000000000000 ELSE 1 END AS huge FROM range(6000)",
     ),
-    ("item", "SELECT CAST(value % 50 AS INT) AS item, 'kind ' || (value % 4) AS kind, CAST(value % 5 AS INT) AS maker FROM range(60)"),
-    ("shop", "SELECT value AS shop, 'town ' || nullif(value % 3, 2) AS town, CAST(value % 5 AS INT) AS maker FROM range(9)"),
-    ("maker", "SELECT CAST(value AS INT) AS maker, 'maker ' || value AS name FROM range(4)"),
-    ("refund", "SELECT nullif(value * 3, 9) AS id, value % 4 AS reason FROM range(1500)"),
+    ("item", "SELECT CAST(id % 50 AS INT) AS item, 'kind ' || (id % 4) AS kind, CAST(id % 5 AS INT) AS maker FROM range(60)"),
+    ("shop", "SELECT id AS shop, 'town ' || nullif(id % 3, 2) AS town, CAST(id % 5 AS INT) AS maker FROM range(9)"),
+    ("maker", "SELECT CAST(id AS INT) AS maker, 'maker ' || id AS name FROM range(4)"),
+    ("refund", "SELECT nullif(id * 3, 9) AS id, id % 4 AS reason FROM range(1500)"),
 ];
 
 /// A statement, and rules that have to change its plan or, with `!`, must not.
@@ -67,11 +68,11 @@ const CASES: &[(&str, &str)] = &[
     ),
     (
         "JoinOrder",
-        "SELECT id FROM sale s JOIN shop h ON s.shop = h.shop JOIN item i ON s.item = i.item AND i.maker / s.qty = 0 WHERE i.item = 0",
+        "SELECT id FROM sale s JOIN shop h ON s.shop = h.shop JOIN item i ON s.item = i.item AND i.maker div s.qty = 0 WHERE i.item = 0",
     ),
     (
         "JoinOrder",
-        "SELECT id FROM sale s JOIN shop h ON s.shop = h.shop JOIN maker m ON m.maker = 9 / s.qty WHERE id < 50 AND name = 'maker 3'",
+        "SELECT id FROM sale s JOIN shop h ON s.shop = h.shop JOIN maker m ON m.maker = 9 div s.qty WHERE id < 50 AND name = 'maker 3'",
     ),
     (
         "JoinOrder",
@@ -99,7 +100,7 @@ const CASES: &[(&str, &str)] = &[
     ),
     (
         "EagerAggregation",
-        "SELECT kind, count(*), count(qty), sum(qty), sum(price), avg(price), avg(qty), min(price), max(id), arrow_typeof(sum(price)), arrow_typeof(avg(price)) FROM sale s JOIN item i ON s.item = i.item GROUP BY kind",
+        "SELECT kind, count(*), count(qty), sum(qty), sum(price), avg(price), avg(qty), min(price), max(id), typeof(sum(price)), typeof(avg(price)) FROM sale s JOIN item i ON s.item = i.item GROUP BY kind",
     ),
     (
         "EagerAggregation",
@@ -130,10 +131,11 @@ const CASES: &[(&str, &str)] = &[
         "!EagerAggregation",
         "SELECT kind, round(sum(weight)) > 0 FROM sale s JOIN item i ON s.item = i.item GROUP BY kind",
     ),
-    ("!EagerAggregation", "SELECT kind, sum(huge) FROM sale s JOIN item i ON s.item = i.item GROUP BY kind"),
+    // A sum of items without a partner does not fit into BIGINT.
+    ("EagerAggregation", "SELECT kind, sum(huge) FROM sale s JOIN item i ON s.item = i.item GROUP BY kind"),
     (
         "!EagerAggregation",
-        "SELECT town, sum(100 / qty) FROM sale s JOIN shop h ON s.shop = h.shop GROUP BY town",
+        "SELECT town, sum(100 div qty) FROM sale s JOIN shop h ON s.shop = h.shop GROUP BY town",
     ),
     (
         "!EagerAggregation",
@@ -186,7 +188,7 @@ const CASES: &[(&str, &str)] = &[
     // The first copy's condition would fail for the rows of the second.
     (
         "!SubplanFusion",
-        "SELECT count(*) FROM sale WHERE qty > 0 AND 100 / qty > 20 UNION ALL SELECT count(*) FROM sale WHERE qty = 0",
+        "SELECT count(*) FROM sale WHERE qty > 0 AND 100 div qty > 20 UNION ALL SELECT count(*) FROM sale WHERE qty = 0",
     ),
 ];
 
@@ -206,11 +208,14 @@ fn local(dir: &Path, sql: &str) -> String {
 
 /// Writes the tables, and returns the statements that declare them.
 fn tables(dir: &Path) -> String {
-    let path = |name: &str| dir.join(format!("{name}.parquet")).display().to_string();
-    local(dir, &TABLES.map(|(name, rows)| format!("COPY ({rows}) TO '{}';\n", path(name))).concat());
-    let declare =
-        |(name, _)| format!("CREATE EXTERNAL TABLE {name} STORED AS PARQUET LOCATION '{}';\n", path(name));
-    TABLES.map(declare).concat() + SMALL
+    let write = |(name, rows)| {
+        format!(
+            "INSERT OVERWRITE DIRECTORY '{}/{name}' USING parquet SELECT /*+ COALESCE(1) */ * FROM ({rows});\n",
+            dir.display()
+        )
+    };
+    local(dir, &TABLES.map(write).concat());
+    TABLES.map(|(name, _)| parquet_view(name, &dir.join(name))).concat() + SPREAD_SMALL_TABLES + SMALL
 }
 
 fn without(rules: &str) -> String {
@@ -294,7 +299,7 @@ fn rows_are_the_same_on_executors_in_both_modes() {
 
 /// The tables of a plan from top to bottom: a join's build side comes first.
 fn scans(plan: &str) -> Vec<&str> {
-    let files = plan.lines().filter_map(|line| line.split_once(".parquet"));
+    let files = plan.lines().filter_map(|line| line.split_once("/part-"));
     files.filter_map(|(path, _)| path.rsplit('/').next()).collect()
 }
 
@@ -313,13 +318,16 @@ fn few_rows_are_built_and_broadcast_and_without_statistics_the_order_is_the_text
     let text = dir.path().join("makers.csv");
     std::fs::write(&text, "maker,name\n1,maker 1\n").unwrap();
     let declare = format!(
-        "CREATE EXTERNAL TABLE text (maker INT, name TEXT) STORED AS CSV LOCATION '{}';",
+        "CREATE TEMPORARY VIEW text (maker INT, name STRING) USING csv OPTIONS (path '{}', header true);",
         text.display()
     );
-    let plan = local(dir.path(), &format!("{tables}{declare}{}", join("text")));
-    let order: Vec<_> =
-        plan.lines().filter_map(|line| line.split_once("TableScan: ")?.1.split(' ').next()).collect();
-    assert_eq!(order, ["sale", "item", "text"], "{plan}");
+    let plan = local(
+        dir.path(),
+        &format!("{tables}{declare}{}", join("text").replace("EXPLAIN", "EXPLAIN EXTENDED")),
+    );
+    let first_columns =
+        plan.lines().filter_map(|line| line.split_once("TableScan: files projection=[")?.1.split(',').next());
+    assert_eq!(Vec::from_iter(first_columns), ["id", "item", "maker"], "{plan}");
 }
 
 #[test]
@@ -368,7 +376,7 @@ fn a_staged_join_builds_the_side_that_has_turned_out_smaller() {
     };
 
     let mut queries = Vec::new();
-    for kind in ["INNER", "LEFT", "RIGHT", "FULL", "LEFT SEMI", "LEFT ANTI", "RIGHT SEMI", "RIGHT ANTI"] {
+    for kind in ["INNER", "LEFT", "RIGHT", "FULL", "LEFT SEMI", "LEFT ANTI"] {
         for condition in ["", " AND few.price <= many.price"] {
             let on = "few.id = many.id AND few.item = many.item AND few.shop = many.shop";
             queries.push(format!("SELECT * FROM {MANY} {kind} JOIN {FEW} ON {on}{condition};\n"));
@@ -422,8 +430,7 @@ fn all_tasks_share_each_input_of_a_union_and_many_kept_rows() {
     }
 
     for (rows, has_tasks) in [(1000, false), (40_000, true)] {
-        let cache =
-            format!("CACHE TABLE kept AS SELECT value % 7 AS k, value FROM range({rows}) GROUP BY value;");
+        let cache = format!("CACHE TABLE kept AS SELECT id % 7 AS k, id FROM range({rows}) GROUP BY id;");
         let plan = run(&[], &format!("{cache} EXPLAIN SELECT k, count(*) FROM kept GROUP BY k;"));
         assert_eq!(plan.contains("tasks=2"), has_tasks, "{plan}");
     }

@@ -54,7 +54,7 @@ fn work_goes_on_without_masters_and_counts_once() {
     let flags =
         ["--deploy-mode", "cluster", "--supervise", "--detach", "--name", "fenced", "--num-executors", "1"];
     assert_eq!(
-        cluster.run(flags.iter().chain(&["-e", "SELECT sum(value % 7) FROM range(1000000000000)"])).code,
+        cluster.run(flags.iter().chain(&["-e", "SELECT sum(id % 7) FROM range(1000000000000)"])).code,
         0
     );
     let drivers = |cluster: &Cluster, count: usize| {

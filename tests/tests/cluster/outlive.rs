@@ -8,7 +8,7 @@ fn a_drained_worker_leaves_results_logs_and_usage_with_the_masters() {
     let mut cluster = Cluster::start(1, 1);
     let [(large, _), (small, rows)] = [("large.sql", 5000), ("small.sql", 2000)].map(|(name, rows)| {
         let script =
-            cluster.script(name, &format!("SELECT value, repeat('x', 1000) AS x FROM range({rows})"));
+            cluster.script(name, &format!("SELECT id AS value, repeat('x', 1000) AS x FROM range({rows})"));
         let rows = cluster.csv("cluster", &script, &["--num-executors", "1"]);
         (named_application(&cluster, name)["id"].as_str().unwrap().to_owned(), rows)
     });

@@ -101,21 +101,14 @@ ticks.selectExpr('raise_error(\"{VALUE}\" || value)').writeStream.format('consol
             format!("CREATE TEMPORARY VIEW v USING jdbc OPTIONS (user '{VALUE}' password '{PASSWORD}')"),
         ),
         ("raises.py", python),
-        ("default.sql", format!("SELECT CAST(concat('{VALUE}', value) AS INT) FROM range(9)")),
         ("stream.py", stream),
     ] {
         let script = cluster.script(file, &script);
         let setting = format!("--conf=spark.my.customer={VALUE}");
-        let rest = if file.ends_with("py") {
-            [script.to_str().unwrap(), VALUE]
-        } else {
-            [
-                if file == "default.sql" { "--dialect=firesteel" } else { "--dialect=spark" },
-                script.to_str().unwrap(),
-            ]
-        };
+        let rest = [script.to_str().unwrap(), VALUE];
+        let rest = &rest[..if file.ends_with("py") { 2 } else { 1 }];
         let run = cluster
-            .run_as("ana", &[&["--deploy-mode=cluster", "--num-executors=1", &setting][..], &rest].concat());
+            .run_as("ana", &[&["--deploy-mode=cluster", "--num-executors=1", &setting][..], rest].concat());
         assert!(run.code == 1 && run.stderr.contains(VALUE), "{run:?}");
     }
     sql(&cluster, "ana", &format!("SELECT {VALUE}")).unwrap_err();

@@ -71,11 +71,7 @@ fn a_batch_job_runs_in_its_directory_with_its_files_and_says_how_it_ended() {
         assert!(!run.stderr.contains("hush"), "{mode}: {}", run.stderr);
 
         let listed = newest(&cluster);
-        assert!(
-            run.stderr.contains(&format!("\n{}\n", listed["id"].as_str().unwrap())),
-            "{mode}: {}",
-            run.stderr
-        );
+        assert!(run.stderr.lines().any(|line| listed["id"] == line), "{mode}: {}", run.stderr);
         assert_eq!(listed["kind"], "program");
         assert_eq!(listed["program"]["name"], "job.sh");
         assert_eq!(listed["program"]["files"], serde_json::json!(["lookup.csv", "empty"]));
@@ -222,7 +218,7 @@ fn a_result_too_large_for_a_program_is_refused_with_a_way_out() {
     let flags = ["--conf", "firesteel.result.maxSize=1m"];
     let run = submit(&cluster, &flags, &example("total"), &["1", query]);
     assert_eq!(run.code, 9, "{}", run.stderr);
-    for part in ["more than 1 MiB", "COPY (…) TO", "firesteel.result.maxSize"] {
+    for part in ["more than 1 MiB", "INSERT OVERWRITE DIRECTORY", "firesteel.result.maxSize"] {
         assert!(run.stderr.contains(part), "{part}: {}", run.stderr);
     }
 }

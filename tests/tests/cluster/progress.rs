@@ -1,10 +1,11 @@
 //! How far a query is while it runs, and what it has done afterwards.
 
 use firesteel_tests::cluster::{Cluster, Started};
+use firesteel_tests::hosts::write_parquet;
 use firesteel_tests::matrix::SPREAD;
 use firesteel_tests::procs::wait_for;
 use firesteel_tests::status::{items, named_application, only_application, stages};
-use firesteel_tests::suite::TPCH;
+use firesteel_tests::suite::{SPREAD_SMALL_TABLES, TPCH, parquet_view};
 use firesteel_tests::terminal::Terminal;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};
@@ -18,9 +19,8 @@ fn number(value: &Value) -> u64 {
 fn a_minute_is_foretold(mode: &str) {
     let cluster = Cluster::start(1, 1);
     let file = cluster.dir().join("numbers.parquet");
-    let made = cluster.run(["-e", &format!("COPY (SELECT value FROM range(60000)) TO '{}'", file.display())]);
-    assert_eq!(made.code, 0, "{}", made.stderr);
-    let sql = format!("SELECT count(test_pace(nullif(value, 0), '', 1000)) FROM '{}'", file.display());
+    write_parquet("SELECT id FROM range(60000)", &file);
+    let sql = format!("SELECT count(test_pace(nullif(id, 0), '', 1000)) FROM parquet.`{}`", file.display());
     let mut submit = cluster.submit(["--name", "minute", "--num-executors", "1", "-e", &sql]);
     let settings = [
         "firesteel.test.functions=true",
@@ -58,7 +58,7 @@ fn a_minute_is_foretold(mode: &str) {
         assert!(is_near("least_ms") && is_near("most_ms"), "{left} ms were left: {}", job["forecast"]);
     }
     for shown in [page, terminal.until("59999")] {
-        for part in [" %", " s left", " of 60,000 rows", "KiB/s", "scan numbers, aggregate"] {
+        for part in [" %", " s left", " of 60,000 rows", "KiB/s", "scan numbers.parquet, aggregate"] {
             assert!(shown.contains(part), "{part}: {shown}");
         }
     }
@@ -77,10 +77,11 @@ fn stages_and_operators_tell_what_they_have_done_in_either_mode() {
     let cluster = Cluster::start(2, 1);
     let csv = cluster.script("flags.csv", "flag,name\nA,accepted\nN,new\nR,returned\n");
     let query = format!(
-        "SELECT name, count(*) FROM lineitem JOIN '{}' ON flag = l_returnflag GROUP BY name ORDER BY name",
+        "CREATE TEMPORARY VIEW flags (flag STRING, name STRING) USING csv OPTIONS (path '{}', header true);
+         SELECT name, count(*) FROM lineitem JOIN flags ON flag = l_returnflag GROUP BY name ORDER BY name",
         csv.display()
     );
-    let script = cluster.script("work.sql", &(TPCH.tables(&TPCH.data(0.01)) + &query));
+    let script = cluster.script("work.sql", &(TPCH.views(&TPCH.data(0.01)) + &query));
     for mode in ["pipelined", "staged"] {
         cluster.csv(
             "cluster",
@@ -108,7 +109,7 @@ fn stages_and_operators_tell_what_they_have_done_in_either_mode() {
             "{status:#}"
         );
         assert!(
-            operators().any(|one| one["name"] == "join flags" && number(&one["peak_memory_bytes"]) > 0),
+            operators().any(|one| one["name"] == "join flags.csv" && number(&one["peak_memory_bytes"]) > 0),
             "{status:#}"
         );
         let log = cluster.run(["logs", &only_application(&cluster), "--stderr"]);
@@ -119,16 +120,14 @@ fn stages_and_operators_tell_what_they_have_done_in_either_mode() {
 #[test]
 fn a_stage_names_its_most_frequent_key() {
     let cluster = Cluster::start(2, 1);
-    let query = "SELECT max(n) FROM (SELECT row_number() OVER (PARTITION BY shop ORDER BY value) AS n
-        FROM (SELECT value, CASE WHEN value % 4 > 0 THEN 7 ELSE value END AS shop FROM sales))";
-    let copy = |part: usize| {
-        format!("COPY (SELECT * FROM range(50000)) TO '{}/sales/{part}.parquet';", cluster.dir().display())
-    };
-    let declare = format!(
-        "CREATE EXTERNAL TABLE sales STORED AS PARQUET LOCATION '{}/sales/';",
-        cluster.dir().display()
-    );
-    let script = cluster.script("skew.sql", &[copy(0), copy(1), declare, query.to_owned()].concat());
+    let query = "SELECT max(n) FROM (SELECT row_number() OVER (PARTITION BY shop ORDER BY id) AS n
+        FROM (SELECT id, CASE WHEN id % 4 > 0 THEN 7 ELSE id END AS shop FROM sales))";
+    let sales = cluster.dir().join("sales");
+    for part in 0..2 {
+        write_parquet("SELECT * FROM range(50000)", &sales.join(format!("{part}.parquet")));
+    }
+    let script =
+        cluster.script("skew.sql", &[SPREAD_SMALL_TABLES, &parquet_view("sales", &sales), query].concat());
     cluster.csv("cluster", &script, &SPREAD);
 
     let status = named_application(&cluster, "skew.sql");
@@ -147,8 +146,10 @@ fn a_long_commit_says_its_phase_and_what_is_left() {
         std::fs::rename(table.join("next"), table.join("hold")).unwrap();
     };
     report("building indexes", Some(0.25));
-    let sql = format!("COPY (SELECT value FROM range(1000)) TO '{}/' STORED AS TEST_LOG", table.display());
+    let sql =
+        format!("CREATE TABLE t USING test_log LOCATION '{}' AS SELECT id FROM range(1000)", table.display());
     let terminal = Terminal::start(cluster.submit([
+        &format!("--conf=spark.sql.warehouse.dir={}/warehouse", cluster.dir().display()),
         "--name",
         "commit",
         "-c",

@@ -90,7 +90,7 @@ fn phrases_mean_the_same_in_one_task_and_in_many() {
     }
 }
 
-/// Runs a share of a benchmark's queries in Spark's dialect.
+/// Runs a share of a benchmark's queries.
 pub fn assert_sparks_answers(suite: Suite, workers: usize, flags: &[&str], share: Share) {
     let Some(cluster) = with_workers(Cluster::start(0, 1), workers) else { return };
     let is_recording = std::env::var_os(RECORD).is_some();
@@ -134,14 +134,14 @@ fn unsupported_settings_fail_what_depends_on_them_and_unknown_ones_are_named() {
     let text = "SET spark.sql.ansi.enabld=false;\nSELECT length('a');\nSELECT upper('a')";
     let script = cluster.script("settings.sql", text);
     let setting = "spark.sql.icu.caseMappings.enabled=false";
-    let run = cluster.run(["--dialect", "spark", "--conf", setting, script.to_str().unwrap()]);
+    let run = cluster.run(["--conf", setting, script.to_str().unwrap()]);
     let expected =
         ["did you mean spark.sql.ansi.enabled?", "it fails queries with the function", "settings.sql:3"];
     assert!(run.code == 1 && expected.iter().all(|part| run.stderr.contains(part)), "{}", run.stderr);
 }
 
 #[test]
-fn sql_scripts_may_be_in_sparks_dialect() {
+fn a_script_may_say_that_it_is_sparks_sql() {
     let cluster = Cluster::start(1, 1);
     let query = "SET n = 2;\nSELECT \"x\" AS `a b`, v FROM VALUES (array(1, ${n})) t(l) LATERAL VIEW explode(l) e AS v;";
     let told = cluster.script("told.sql", &format!("SET firesteel.sql.dialect = spark;\n{query}"));
@@ -150,11 +150,8 @@ fn sql_scripts_may_be_in_sparks_dialect() {
         cluster.csv("client", &cluster.script("plain.sql", query), &["--dialect", "spark"]),
         "a b,v\nx,1\nx,2\n"
     );
-    let run = cluster.run([
-        "--dialect",
-        "spark",
-        cluster.script("wrong.sql", "SELECT 1;\nSELECT idd FROM range(1)").to_str().unwrap(),
-    ]);
+    let run =
+        cluster.run([cluster.script("wrong.sql", "SELECT 1;\nSELECT idd FROM range(1)").to_str().unwrap()]);
     assert!(
         run.code == 1 && run.stderr.contains("wrong.sql:2") && run.stderr.contains("[`id`]"),
         "{}",

@@ -40,25 +40,25 @@ fn a_statement_comes_from_the_command_line_or_standard_input_and_names_its_files
             Run::of(at_home(&cluster, args).stdin(std::fs::File::open(&input).unwrap()).output().unwrap());
         assert_eq!((run.code, &*run.stdout), (0, "n\n168\n"), "{args:?}: {}", run.stderr);
     }
-    let sql = "COPY (FROM 'sales.csv') TO 'out/' STORED AS PARQUET; CREATE VIEW \"sales.csv\" AS SELECT 1 AS amount;
-        WITH 'a.csv' AS (FROM 'out') SELECT sum(amount) AS n FROM (SELECT amount FROM 'a.csv' UNION ALL FROM 'sales.csv')";
+    let sql = "INSERT OVERWRITE DIRECTORY 'out' USING parquet FROM 'sales.csv' SELECT *;
+        WITH sales AS (SELECT 1 AS amount) SELECT sum(amount) AS n FROM (SELECT amount FROM 'out/' UNION ALL FROM sales)";
     let run = Run::of(at_home(&cluster, &["-e", sql]).output().unwrap());
-    assert_eq!(run.stdout, "n\n43\n", "names come before files: {}", run.stderr);
+    assert_eq!(run.stdout, "n\n43\n", "{}", run.stderr);
 }
 
 #[test]
-fn scripts_and_settings_from_windows_are_read_in_both_dialects() {
+fn scripts_and_settings_from_windows_are_read() {
     let cluster = with_sales();
     let utf16 = |text: &str| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     let utf8 = |text: &str| format!("\u{feff}{text}").into_bytes();
-    for (encode, dialect) in [(utf16 as fn(&str) -> Vec<u8>, "firesteel"), (utf8, "spark")] {
+    for (encode, name) in [(utf16 as fn(&str) -> Vec<u8>, "UTF-16"), (utf8, "UTF-8")] {
         let (script, settings) = (cluster.dir().join("report.sql"), cluster.dir().join("report.conf"));
-        std::fs::write(&script, encode("-- Bericht\r\nSELECT 'Größe' AS y;\r\n")).unwrap();
-        std::fs::write(&settings, encode(&format!("firesteel.sql.dialect={dialect}\r\n"))).unwrap();
+        std::fs::write(&script, encode("-- Bericht\r\nSELECT '${spark.word}' AS `ÿ`;\r\n")).unwrap();
+        std::fs::write(&settings, encode("spark.word=Größe\r\n")).unwrap();
         for source in [script.to_str().unwrap(), "-"] {
             let mut submit = at_home(&cluster, &["--properties-file", settings.to_str().unwrap(), source]);
             let run = Run::of(submit.stdin(std::fs::File::open(&script).unwrap()).output().unwrap());
-            assert_eq!((run.code, &*run.stdout), (0, "y\nGröße\n"), "{dialect}, {source}: {}", run.stderr);
+            assert_eq!((run.code, &*run.stdout), (0, "ÿ\nGröße\n"), "{name}, {source}: {}", run.stderr);
         }
     }
 }
@@ -67,23 +67,10 @@ fn scripts_and_settings_from_windows_are_read_in_both_dialects() {
 fn a_mistake_gets_its_translation_once() {
     let cluster = with_sales();
     for (sql, answer) in [
-        (
-            "SELECT * FROM 'sales.csv' WHERE day >= \"2026-02-01\"",
-            "text stands in single quotes: '2026-02-01'",
-        ),
-        ("SELECT * FROM 'sales.csv' WHERE region = \"north\"", "text stands in single quotes: 'north'"),
-        (
-            "CREATE TABLE c USING parquet LOCATION 'c'",
-            "write CREATE EXTERNAL TABLE c STORED AS PARQUET LOCATION 'c'",
-        ),
-        ("CREATE OR REPLACE TEMP VIEW v AS SELECT 1", "write CREATE VIEW"),
-        ("SELECT year(day) FROM 'sales.csv'", "write extract(year FROM d)"),
-        ("CREATE EXTERNAL TABLE y STORED AS CSV LOCATION 'year/'", "there is years/ beside it"),
+        ("COPY (SELECT 1) TO 'one.csv'", "INSERT OVERWRITE DIRECTORY"),
         ("FROM 'sale.csv'", "there is sales.csv beside it"),
-        ("FROM sales", "FROM 'sales.csv'"),
-        ("FROM 'years/'", "has files of several formats: csv, json"),
-        ("SELECT region, count(*) FROM 'sales.csv'", "1: sales.region must be in GROUP BY"),
-        ("SELECT sum(region) FROM 'sales.csv'", "1: sum does not take text\n"),
+        ("FROM 'years/'", "may differ in their formats"),
+        ("SELECT region, count(*) FROM 'sales.csv'", "[MISSING_GROUP_BY]"),
     ] {
         let run = Run::of(
             at_home(&cluster, &["-e", &format!("SET datafusion.execution.batch_size = 100; {sql}")])
@@ -119,7 +106,7 @@ fn idle_shell(settings: &[&str]) {
         Terminal::start(at_home(&cluster, &["sql"].into_iter().chain(settings).collect::<Vec<_>>()));
     shell.until("sql> ");
     enter(&mut shell, "CACHE TABLE kept AS SELECT * FROM 'sal\t';\r", "s\r\n");
-    enter(&mut shell, "FROM kep;\r", "did you mean kept?");
+    enter(&mut shell, "FROM kep;\r", "`kep` cannot be found");
     std::fs::remove_file(cluster.dir().join("home/sales.csv")).unwrap();
     let status = wait_for("an idle shell without executors", Duration::from_secs(60), || {
         let status = named_application(&cluster, "shell");
@@ -132,7 +119,7 @@ fn idle_shell(settings: &[&str]) {
         cluster
             .get(&cluster.ui(), &format!("/api/v1/applications/{id}/storage/rdd"))
             .unwrap()
-            .contains("\"name\":\"kept\"")
+            .contains("\"name\":\"table kept\"")
     );
     assert!(cluster.get(&cluster.ui(), &format!("/app/{id}")).unwrap().contains("Cached tables"));
 
@@ -147,7 +134,7 @@ fn idle_shell(settings: &[&str]) {
     assert_eq!(shell.program.finish().code, 0);
     assert_eq!(named_application(&cluster, "shell")["state"], "FINISHED");
 
-    let mut next = Terminal::start(at_home(&cluster, &["sql", "--dialect", "spark"]));
+    let mut next = Terminal::start(at_home(&cluster, &["sql"]));
     next.until("sql> ");
     enter(&mut next, "\x1b[A\r", "6007\r\n");
     enter(&mut next, "CREATE TEMP VIEW v AS SELECT year(\"2026-01-05\") + 1 AS y;\r", "s\r\n");

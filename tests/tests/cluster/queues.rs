@@ -5,6 +5,7 @@ use firesteel_tests::hold;
 use firesteel_tests::procs::wait_for;
 use firesteel_tests::pyspark::{self, printed, with_workers};
 use firesteel_tests::status::{ask, items, named_application};
+use firesteel_tests::suite::ones;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
@@ -18,12 +19,11 @@ fn program(cluster: &Cluster, name: &str, text: &str) -> String {
 fn a_guarantee_is_taken_from_a_query_that_floods_the_cluster_and_both_get_their_rows() {
     let cluster = Cluster::start(2, 1);
     assert_eq!(cluster.run(["queues", "set", "reports", "guaranteed-cores=1"]).code, 0);
-    let table = cluster.script("ones.csv", &format!("v\n{}", "1\n".repeat(60_000)));
+    let table = ones(&cluster);
     for mode in ["pipelined", "staged", "auto"] {
         let signals = hold::signals(&cluster, mode);
         let held = format!(
-            "SELECT count(*) AS n FROM '{}' WHERE test_hold(v, 1, '{}') > 0",
-            table.display(),
+            "{table}SELECT count(*) AS n FROM ones WHERE test_hold(v, 1, '{}') > 0",
             signals.display()
         );
         let script = cluster.script("flood.sql", &held);
@@ -42,7 +42,7 @@ fn a_guarantee_is_taken_from_a_query_that_floods_the_cluster_and_both_get_their_
         assert!(cluster.get(&cluster.ui(), "/queues").unwrap().contains("2 of 9 executors granted"));
 
         let report =
-            cluster.run(["--queue", "reports", "-o", "csv", "-e", "SELECT sum(value) AS s FROM range(10)"]);
+            cluster.run(["--queue", "reports", "-o", "csv", "-e", "SELECT sum(id) AS s FROM range(10)"]);
         assert_eq!((report.code, &*report.stdout), (0, "s\n45\n"), "{}", report.stderr);
         hold::go(&signals);
         let flood = flood.finish();
@@ -58,7 +58,7 @@ fn a_guarantee_is_taken_from_a_query_that_floods_the_cluster_and_both_get_their_
             _ => assert_eq!(job["restarts"], 0),
         }
     }
-    named_application(&cluster, "SELECT sum(value) AS s FROM range(10)");
+    named_application(&cluster, "SELECT sum(id) AS s FROM range(10)");
     assert_eq!(ask(&cluster, &["usage", "--by", "queue"]).as_array().unwrap().len(), 2);
     cluster.assert_clean();
 }

@@ -38,8 +38,7 @@ of the object store, such as `firesteel.store.aws_region`. A program may have se
 
 ## Spark's settings
 
-An application in the default dialect takes `spark.sql.warehouse.dir`. It ignores the other `spark.*` settings, and `submit -v` names them.
-PySpark and Spark's SQL take all of them along, so that a script can read them.
+An application takes all `spark.*` settings along, so that a script can read them.
 [Some have a name of ours](../start/from-spark.md#settings). [spark-settings.md](spark-settings.md) says what each `spark.sql.*` setting does here.
 ";
 const COMMON_FLAGS: [&str; 7] =

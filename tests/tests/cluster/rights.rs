@@ -325,7 +325,7 @@ fn statements_about_tables_follow_the_table() {
 
     let mut wrong = Vec::new();
     for user in users {
-        for right in rights("default dialect").iter().filter(|_| user != "admin") {
+        for right in rights("scripts").iter().filter(|_| user != "admin") {
             let run = cluster.run_as(user, &["--num-executors=1", "-e", &filled(right, user)]);
             if !(if right.is_held_by(user) { run.code == 0 } else { run.stderr.contains("belongs to ana") }) {
                 wrong.push(format!("{user}: {}: {}", right.request, run.stderr));

@@ -3,6 +3,7 @@
 use firesteel_tests::cluster::{Cluster, Run};
 use firesteel_tests::matrix::{MODES, SPREAD};
 use firesteel_tests::status::{only_application, status};
+use firesteel_tests::suite::csv_view;
 use std::path::Path;
 
 fn in_mode(cluster: &Cluster, mode: &str, script: &Path) -> Run {
@@ -21,14 +22,14 @@ fn an_error_arrives_in_every_mode_however_long_it_is() {
         let script = cluster.script(
             "cast.sql",
             &format!(
-                "CREATE EXTERNAL TABLE t (s TEXT) STORED AS CSV LOCATION '{}' OPTIONS ('format.has_header' 'true');
+                "CREATE TEMPORARY VIEW t (s STRING) USING csv OPTIONS (path '{}', header true);
                  SELECT sum(CAST(s AS BIGINT)) FROM t;",
                 file.display()
             ),
         );
         for mode in MODES {
             let run = in_mode(&cluster, mode, &script);
-            let (begin, end) = ("Cannot cast string 'beginé", "éend' to value of Int64 type");
+            let (begin, end) = ("[CAST_INVALID_INPUT] 'beginé", "éend' of the type");
             assert_eq!(run.code, 1, "{mode}, {chars}: {}", run.stderr);
             assert!(
                 run.stderr.contains(begin) && run.stderr.contains(end),
@@ -84,10 +85,7 @@ fn large_statements_run_on_executors() {
     let table = |name: &str, text: &str| {
         let file = cluster.dir().join(format!("{name}.csv"));
         std::fs::write(&file, text).unwrap();
-        format!(
-            "CREATE EXTERNAL TABLE {name} STORED AS CSV LOCATION '{}' OPTIONS ('format.has_header' 'true');\n",
-            file.display()
-        )
+        csv_view(name, &file)
     };
     let row = |first: u32| (0..2_000).map(|n| (first + n).to_string()).collect::<Vec<_>>().join(",");
     let names = (0..2_000).map(|n| format!("c{n}")).collect::<Vec<_>>().join(",");

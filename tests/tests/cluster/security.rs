@@ -22,7 +22,7 @@ fn query(cluster: &Cluster) -> PathBuf {
     let sql = format!(
         "{}SELECT l_linenumber AS k, count(*) AS n, sum(o_shippriority + l_quantity) AS q
            FROM lineitem JOIN orders ON l_orderkey = o_orderkey GROUP BY k ORDER BY k;\n",
-        TPCH.tables(&TPCH.data(0.01))
+        TPCH.views(&TPCH.data(0.01))
     );
     cluster.script("join.sql", &sql)
 }

@@ -45,7 +45,7 @@ fn cluster_mode_for_yarn_and_kubernetes_waits_and_says_where_it_runs() {
     let submit = |master: &str, sql: &str| {
         let mut command = Command::new(home.path().join("bin/spark-submit"));
         command.env("FIRESTEEL_YARN_MASTER", &cluster.url).env("FIRESTEEL_KUBERNETES_MASTER", &cluster.url);
-        command.args(["--master", master, "--deploy-mode=cluster", "--dialect=spark"]);
+        command.args(["--master", master, "--deploy-mode=cluster"]);
         command.arg("--conf=spark.kubernetes.container.image=etl").arg(cluster.script("job.sql", sql));
         Run::of(cluster.equip(&mut command, "admin").output().unwrap())
     };

@@ -2,7 +2,7 @@
 
 use firesteel_tests::cluster::{Cluster, Run, binary};
 use firesteel_tests::status::{items, only_application, status};
-use firesteel_tests::suite::TPCH;
+use firesteel_tests::suite::{SPREAD_SMALL_TABLES, TPCH, csv_view};
 use std::ffi::OsString;
 use std::fs::Permissions;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -14,17 +14,16 @@ fn submit(cluster: &Cluster, args: &[&str], script: &Path) -> Run {
     cluster.run(args)
 }
 
-/// DataFusion calls it a bug of its own and keeps the cause to itself.
 #[test]
-fn a_target_that_cannot_be_written_is_no_bug_of_datafusions() {
+fn a_target_that_cannot_be_written_is_named() {
     let cluster = Cluster::start(1, 1);
-    let script =
-        cluster.script("target.sql", "COPY (SELECT 1 AS a) TO '/proc/firesteel/out.csv' STORED AS CSV;");
+    let script = cluster
+        .script("target.sql", "INSERT OVERWRITE DIRECTORY '/proc/firesteel/out' USING csv SELECT 1 AS a;");
     for mode in ["staged", "pipelined"] {
         let mode = format!("firesteel.execution.mode={mode}");
         let run = submit(&cluster, &["--conf", &mode], &script);
         assert_eq!(run.code, 1, "{}", run.stderr);
-        assert!(run.stderr.contains("cannot be written") && run.stderr.contains("hint: "), "{}", run.stderr);
+        assert!(run.stderr.contains("/proc/firesteel") && run.stderr.contains("hint: "), "{}", run.stderr);
         assert!(!run.stderr.contains("bug"), "{}", run.stderr);
     }
 }
@@ -42,9 +41,8 @@ fn a_directory_that_workers_do_not_share_is_refused_before_any_work() {
     let script = cluster.script(
         "unshared.sql",
         &format!(
-            "CREATE EXTERNAL TABLE t STORED AS CSV LOCATION '{}/in.csv' OPTIONS ('format.has_header' 'true');
-             COPY (SELECT a, count(*) AS n FROM t GROUP BY a) TO '{}/out/' STORED AS PARQUET",
-            cluster.dir().display(),
+            "{}INSERT OVERWRITE DIRECTORY '{}/out' USING parquet SELECT a, count(*) AS n FROM t GROUP BY a",
+            csv_view("t", &cluster.dir().join("in.csv")),
             shared.display()
         ),
     );
@@ -81,10 +79,8 @@ fn a_directory_is_put_into_place_by_the_user_who_has_written_it() {
         let script = cluster.script(
             "own.sql",
             &format!(
-                "CREATE EXTERNAL TABLE t STORED AS CSV LOCATION '{dir}/in.csv' OPTIONS ('format.has_header' 'true');
-                 COPY (SELECT a, count(*) AS n FROM t GROUP BY a) TO '{dir}/{mode}/' STORED AS PARQUET;
-                 CREATE EXTERNAL TABLE copied STORED AS PARQUET LOCATION '{dir}/{mode}/';
-                 SELECT a, n FROM copied ORDER BY a"
+                "INSERT OVERWRITE DIRECTORY '{dir}/{mode}' USING parquet SELECT a, count(*) AS n FROM '{dir}/in.csv' GROUP BY a;
+                 SELECT a, n FROM parquet.`{dir}/{mode}` ORDER BY a"
             ),
         );
         let execution = format!("firesteel.execution.mode={mode}");
@@ -116,30 +112,23 @@ fn a_script_of_every_statement_runs_in_both_modes() {
             &format!(
                 "-- every kind of statement
                  SET datafusion.execution.batch_size = 1000;
-                 CREATE EXTERNAL TABLE people STORED AS CSV LOCATION '{dir}/in.csv' OPTIONS ('format.has_header' 'true');
-                 CREATE EXTERNAL TABLE xs STORED AS JSON LOCATION '{dir}/json/';
+                 CREATE TABLE people USING csv OPTIONS (header true, inferSchema true) LOCATION '{dir}/in.csv';
+                 CREATE TABLE xs USING json LOCATION '{dir}/json/';
                  CREATE VIEW joined AS SELECT p.id, p.name, x.x FROM people p JOIN xs x ON p.id = x.id;
                  SELECT count(*) AS n, sum(x) AS s FROM joined;
-                 COPY (SELECT * FROM joined) TO '{dir}/copied/' STORED AS PARQUET;
-                 CREATE EXTERNAL TABLE copied STORED AS PARQUET LOCATION '{dir}/copied/';
+                 CREATE TABLE copied USING parquet LOCATION '{dir}/copied/' AS SELECT * FROM joined;
                  INSERT INTO copied VALUES (9, 'z', 9.5);
                  SELECT id FROM copied ORDER BY id;
-                 COPY (SELECT 4 AS id, 'm' AS name, 4.5 AS x) TO '{dir}/copied/' STORED AS PARQUET;
-                 SELECT count(*) AS with_new_files FROM copied;
                  EXPLAIN SELECT count(*) FROM joined;
                  EXPLAIN ANALYZE SELECT count(*) FROM joined;
                  SHOW TABLES;
-                 SELECT 1 + 1 AS two;
-                 COPY (SELECT 7 AS seven) TO '{dir}/single.csv'"
+                 SELECT 7 / 2 AS half"
             ),
         );
-        let run = submit(&cluster, &["--deploy-mode", mode, "-o", "csv"], &script);
+        let warehouse = format!("--conf=spark.sql.warehouse.dir={dir}/warehouse");
+        let run = submit(&cluster, &["--deploy-mode", mode, "-o", "csv", &warehouse], &script);
         assert_eq!(run.code, 0, "{mode}: {}\n{}", run.stderr, cluster.logs());
-        assert!(
-            run.stdout.starts_with("n,s\n2,2.0\n\nid\n1\n3\n9\n\nwith_new_files\n4\n\nplan_type,plan\n"),
-            "{}",
-            run.stdout
-        );
+        assert!(run.stdout.starts_with("n,s\n2,2.0\n\nid\n1\n3\n9\n\nplan\n"), "{}", run.stdout);
         assert!(run.stdout.contains("DistributedExec"), "EXPLAIN shows the stages: {}", run.stdout);
         assert!(
             run.stdout.contains("output_rows"),
@@ -147,8 +136,7 @@ fn a_script_of_every_statement_runs_in_both_modes() {
             run.stdout
         );
         assert!(run.stdout.contains("joined"), "SHOW TABLES");
-        assert!(run.stdout.ends_with("\n\ntwo\n2\n"), "{}", run.stdout);
-        assert_eq!(std::fs::read_to_string(out.join("single.csv")).unwrap(), "seven\n7\n");
+        assert!(run.stdout.ends_with("\n\nhalf\n3.5\n"), "{}", run.stdout);
         let hidden: Vec<_> = std::fs::read_dir(&out)
             .unwrap()
             .flatten()
@@ -167,8 +155,7 @@ fn relative_paths_start_where_submit_was_run() {
     std::fs::write(home.join("in.csv"), "a\n4\n").unwrap();
     let script = cluster.script(
         "relative.sql",
-        "CREATE EXTERNAL TABLE t STORED AS CSV LOCATION 'in.csv' OPTIONS ('format.has_header' 'true');
-         COPY (SELECT a * 2 AS b FROM t) TO 'out.csv'; SELECT * FROM t",
+        "INSERT OVERWRITE DIRECTORY 'out' USING json SELECT a * 2 AS b FROM 'in.csv'; SELECT * FROM json.`./out`",
     );
     for mode in ["client", "cluster"] {
         let run = Run::of(
@@ -179,9 +166,8 @@ fn relative_paths_start_where_submit_was_run() {
                 .output()
                 .unwrap(),
         );
-        assert_eq!((run.code, run.stdout.as_str()), (0, "{\"a\":4}\n"), "{mode}: {}", run.stderr);
-        assert_eq!(std::fs::read_to_string(home.join("out.csv")).unwrap(), "b\n8\n", "{mode}");
-        std::fs::remove_file(home.join("out.csv")).unwrap();
+        assert_eq!((run.code, run.stdout.as_str()), (0, "{\"b\":8}\n"), "{mode}: {}", run.stderr);
+        std::fs::remove_dir_all(home.join("out")).unwrap();
     }
 }
 
@@ -201,26 +187,13 @@ fn tables_are_for_people() {
 fn errors_name_the_place_and_the_cause() {
     let cluster = Cluster::start(1, 2);
     for (name, sql, expected) in [
-        ("syntax.sql", "SELECT 1;\nSELEC 2", "syntax.sql:2:1"),
-        ("column.sql", "SELECT 1;\nSELECT\n  nope FROM (VALUES (1)) t(a)", "column.sql:3: "),
-        ("table.sql", "SELECT * FROM missing", "table.sql:1: "),
-        (
-            "path.sql",
-            "CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION '/no/such/place/'",
-            "/no/such/place/",
-        ),
-        ("keys.sql", "CREATE TABLE t (a INT PRIMARY KEY)", "hint: leave them out"),
-        (
-            "format.sql",
-            "COPY (SELECT 1) TO 'x.csv' STORED AS nonsense",
-            "the format NONSENSE is not supported",
-        ),
-        (
-            "catalog.sql",
-            "SELECT * FROM information_schema.tables, range(2)",
-            "hint: ask it in a statement of its own",
-        ),
-        ("divide.sql", "SELECT 1;\n\nSELECT 1 / (a - a) FROM (VALUES (1)) t(a)", "divide.sql:3: "),
+        ("syntax.sql", "SELECT 1;\nSELEC 2", "line 2, pos 0"),
+        ("column.sql", "SELECT 1;\nSELECT\n  nope FROM (VALUES (1)) t(a)", "column.sql:2"),
+        ("table.sql", "SELECT * FROM missing", "table.sql:1"),
+        ("path.sql", "SELECT * FROM parquet.`/no/such/place/`", "/no/such/place"),
+        ("format.sql", "INSERT OVERWRITE DIRECTORY 'x' USING nonsense SELECT 1", "DATA_SOURCE_NOT_FOUND"),
+        ("copy.sql", "COPY (SELECT 1) TO 'x.csv'", "INSERT OVERWRITE DIRECTORY"),
+        ("divide.sql", "SELECT 1;\n\nSELECT 1 / (a - a) FROM (VALUES (1)) t(a)", "divide.sql:3"),
     ] {
         let script = cluster.script(name, sql);
         for mode in ["client", "cluster"] {
@@ -253,15 +226,14 @@ fn settings_are_checked_before_anything_runs() {
     let set = cluster.script("set.sql", "SELECT 1;\nSET datafusion.execution.batchsize = 7");
     let run = submit(&cluster, &[], &set);
     assert_eq!((run.code, run.stdout.as_str()), (1, ""), "{}", run.stderr);
-    let expected = "set.sql:2: \"datafusion.execution.batchsize\" is not a setting";
-    assert!(run.stderr.contains(expected), "{}", run.stderr);
+    assert!(run.stderr.contains("set.sql:2: ") && run.stderr.contains("is not a setting"), "{}", run.stderr);
 }
 
 #[test]
 fn results_larger_than_the_buffer_stream_through() {
     let cluster = Cluster::start(2, 1);
     let data = TPCH.data(0.01);
-    let sql = format!("{}SELECT l_orderkey, l_linenumber, l_comment FROM lineitem", TPCH.tables(&data));
+    let sql = format!("{}SELECT l_orderkey, l_linenumber, l_comment FROM lineitem", TPCH.views(&data));
     let script = cluster.script("large.sql", &sql);
     for mode in ["client", "cluster"] {
         let run = submit(
@@ -281,8 +253,8 @@ fn an_executor_killed_while_it_sends_a_large_result_ends_no_query() {
     let cluster = Cluster::start(2, 1);
     let signals = firesteel_tests::hold::signals(&cluster, "signals");
     let sql = format!(
-        "SELECT test_hold(value, {ROWS} - 1, '{}') AS n,
-                repeat(CAST(value % 10 AS VARCHAR), 700) AS text FROM range({ROWS})",
+        "SELECT test_hold(id, {ROWS} - 1, '{}') AS n,
+                repeat(CAST(id % 10 AS STRING), 700) AS text FROM range({ROWS})",
         signals.display()
     );
     let script = cluster.script("large.sql", &sql);
@@ -303,7 +275,7 @@ fn a_small_query_is_one_task() {
     let sql = format!(
         "{}EXPLAIN SELECT n_name, count(*) AS n FROM nation JOIN supplier ON n_nationkey = s_nationkey
            JOIN lineitem ON l_suppkey = s_suppkey GROUP BY n_name ORDER BY n;",
-        TPCH.tables(&TPCH.data(0.01))
+        TPCH.views(&TPCH.data(0.01)).replace(SPREAD_SMALL_TABLES, "")
     );
     let plan = cluster.csv("client", &cluster.script("small.sql", &sql), &["--num-executors", "2"]);
     assert!(plan.contains("Stage 1 ── tasks=1") && !plan.contains("NetworkShuffleExec"), "{plan}");
@@ -320,19 +292,16 @@ fn statements_mean_what_they_mean_in_one_process() {
         let lines: String = (0..10).map(|n| format!("{}\n", 10 * file + n)).collect();
         std::fs::write(dir.join(format!("{file}.csv")), format!("v\n{lines}")).unwrap();
     }
-    let table = format!(
-        "CREATE EXTERNAL TABLE t STORED AS CSV LOCATION '{}/' OPTIONS ('format.has_header' 'true');\n",
-        dir.display()
-    );
+    let table = SPREAD_SMALL_TABLES.to_owned() + &csv_view("t", &dir);
     let statements = "
-        WITH RECURSIVE n AS (SELECT 1 AS i, 0 AS before UNION ALL SELECT i + 1, i FROM n WHERE i < 100)
+        WITH RECURSIVE n AS (SELECT 1 AS i, 0 AS before UNION ALL SELECT i + 1, i FROM n WHERE i < 90)
           SELECT sum(i) AS i, sum(before) AS b FROM n;
-        WITH RECURSIVE reached AS (SELECT min(v) AS v FROM t UNION SELECT t.v FROM t JOIN reached r ON t.v = r.v + 1)
+        WITH RECURSIVE reached AS (SELECT min(v) AS v FROM t UNION ALL SELECT t.v FROM t JOIN reached r ON t.v = r.v + 1)
           SELECT count(*) AS n, max(v) AS v FROM reached;
         SELECT v FROM t WHERE v > (SELECT DISTINCT v FROM t WHERE v = 30) ORDER BY v;
         SELECT v, (SELECT v FROM t WHERE v = 41) AS nothing FROM t WHERE v < 3 ORDER BY v;
         SELECT v FROM t ORDER BY v % (SELECT max(v) FROM t WHERE v < 4), v;
-        SELECT sum(v / (SELECT min(v) + 2 FROM t)) AS s FROM t;
+        SELECT sum(v div (SELECT min(v) + 2 FROM t)) AS s FROM t;
         SELECT v, sum(v * (SELECT count(*) FROM t)) OVER (ORDER BY v) AS s FROM t ORDER BY v;
         SELECT v FROM t WHERE v NOT IN (SELECT v FROM t WHERE v > 5) ORDER BY v;
         SELECT v FROM t WHERE v NOT IN (SELECT nullif(v, 7) FROM t WHERE v < 9) ORDER BY v;
@@ -374,7 +343,7 @@ fn sorted_rows_come_through_a_small_buffer() {
         "{}SET distributed.worker_connection_buffer_budget_bytes = 20000;
            SET datafusion.execution.batch_size = 100;
            SELECT l_comment, l_orderkey, l_linenumber FROM lineitem ORDER BY l_comment, l_orderkey, l_linenumber;",
-        TPCH.tables(&TPCH.data(0.01))
+        TPCH.views(&TPCH.data(0.01))
     );
     let script = cluster.script("sorted.sql", &sql);
     let flags = [
@@ -388,9 +357,9 @@ fn sorted_rows_come_through_a_small_buffer() {
 }
 
 #[test]
-fn the_engines_options_and_measurements_work_in_sparks_sql() {
+fn the_engines_options_and_measurements_work_in_scripts() {
     let cluster = Cluster::start(1, 2);
-    let run = |script: &str| cluster.run(["--dialect", "spark", "-o", "csv", "-e", script]);
+    let run = |script: &str| cluster.run(["-o", "csv", "-e", script]);
     let query = "SELECT id % 3 AS k, count(*) AS n FROM range(1000) GROUP BY k";
 
     let measured = run(&format!("EXPLAIN ANALYZE {query}"));

@@ -506,36 +506,33 @@ fn explain_says_the_mode_and_analyze_measures_each_stage() {
 fn compressed_text_files_are_read_whole_in_both_modes() {
     /// Each compressed file is still larger than a partition.
     const ROWS: &str = "lineitem WHERE l_orderkey < 8000";
-    const COMPRESSIONS: [(&str, &str, &[u8]); 4] = [
-        ("gzip", "gz", &[0x1f, 0x8b]),
-        ("bzip2", "bz2", b"BZh"),
-        ("xz", "xz", &[0xfd, b'7', b'z']),
-        ("zstd", "zst", &[0x28, 0xb5, 0x2f, 0xfd]),
-    ];
+    const COMPRESSIONS: [(&str, &str, &[u8]); 3] =
+        [("gzip", "gz", &[0x1f, 0x8b]), ("bzip2", "bz2", b"BZh"), ("zstd", "zst", &[0x28, 0xb5, 0x2f, 0xfd])];
     let lab = Lab::start(2, 1);
     let (mut writes, mut reads) = (String::new(), String::new());
     let mut files = Vec::new();
     for format in ["csv", "json"] {
         for (compression, suffix, magic) in COMPRESSIONS {
             let dir = lab.cluster.dir().join(format!("{format}-{compression}"));
-            std::fs::create_dir(&dir).unwrap();
-            let file = dir.join(format!("0.{format}.{suffix}"));
-            let options = format!("STORED AS {format} OPTIONS ('format.compression' '{compression}')");
             writes += &format!(
-                "COPY (SELECT l_orderkey, l_comment FROM {ROWS}) TO '{}' {options};\n",
-                file.display()
+                "INSERT OVERWRITE DIRECTORY '{}' USING {format} OPTIONS (compression '{compression}', header true,
+                     ignoreLeadingWhiteSpace false, ignoreTrailingWhiteSpace false)
+                   SELECT /*+ COALESCE(1) */ l_orderkey, l_comment FROM {ROWS};\n",
+                dir.display()
             );
             reads += &format!(
                 "SELECT count(*) AS n, sum(l_orderkey) AS k, sum(length(l_comment)) AS c
-                   FROM {format}.`{}` WITH (header true, inferSchema true, escape '\"');\n",
+                   FROM {format}.`{}` WITH (header true, inferSchema true);\n",
                 dir.display()
             );
-            files.push((file, magic));
+            files.push((dir, suffix, magic));
         }
     }
-    let writes = lab.cluster.script("write.sql", &(TPCH.tables(&TPCH.data(0.01)) + &writes));
+    let writes = lab.cluster.script("write.sql", &(TPCH.views(&TPCH.data(0.01)) + &writes));
     lab.cluster.csv("client", &writes, &[]);
-    for (file, magic) in files {
+    for (dir, suffix, magic) in files {
+        let mut written = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+        let file = written.find(|file| file.extension().is_some_and(|found| found == suffix)).unwrap();
         assert!(std::fs::read(&file).unwrap().starts_with(magic), "{}", file.display());
         for copy in 1..3 {
             let name = file.file_name().unwrap().to_str().unwrap().replacen('0', &copy.to_string(), 1);
@@ -550,7 +547,7 @@ fn compressed_text_files_are_read_whole_in_both_modes() {
         ),
     );
     let sums = lab.cluster.csv("client", &script, &[]);
-    let expected = vec![sums; 8].join("\n");
+    let expected = vec![sums; 2 * COMPRESSIONS.len()].join("\n");
     for mode in ["staged", "pipelined"] {
         let setting = format!("firesteel.execution.mode={mode}");
         let more = ["--name", mode, "--conf", &setting, "--conf", "firesteel.scan.bytesPerPartition=20k"];

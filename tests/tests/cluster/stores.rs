@@ -2,9 +2,11 @@
 
 use firesteel_tests::azure::Container;
 use firesteel_tests::cluster::{Cluster, Run, Started, binary};
+use firesteel_tests::hosts::write_parquet;
 use firesteel_tests::procs::{self, wait_for};
 use firesteel_tests::s3::{self, S3};
 use firesteel_tests::stand_in::{Answer, Request, StandIn};
+use firesteel_tests::suite::SPREAD_SMALL_TABLES;
 use rustix::process::Signal;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -17,7 +19,8 @@ const MODES: [&str; 2] = ["pipelined", "staged"];
 
 /// Runs a script whose tables are in S3 on a cluster.
 fn submit(cluster: &Cluster, endpoint: &str, flags: &[&str], script: &Path) -> Run {
-    let mut submit = cluster.submit(["-o", "csv"]);
+    let warehouse = format!("--conf=spark.sql.warehouse.dir={}/warehouse", cluster.dir().display());
+    let mut submit = cluster.submit(["-o", "csv", &warehouse]);
     s3::reach(&mut submit, endpoint).args(flags).arg(script);
     Run::of(submit.output().expect("submit runs"))
 }
@@ -52,13 +55,11 @@ fn what_is_written_to_s3_is_read_from_there() {
         let script = cluster.script(
             "written.sql",
             &format!(
-                "COPY (SELECT value AS id, value % 3 AS k FROM generate_series(1, 20000)) TO 's3://written/{mode}/' STORED AS PARQUET;
-                 CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION 's3://written/{mode}/';
+                "{SPREAD_SMALL_TABLES}INSERT OVERWRITE DIRECTORY 's3://written/{mode}/' USING parquet SELECT id, id % 3 AS k FROM range(1, 20001);
+                 CREATE TEMPORARY VIEW t USING parquet OPTIONS (path 's3://written/{mode}/');
                  SELECT k, count(*) AS n, sum(id) AS s FROM t GROUP BY k ORDER BY k;
-                 COPY (SELECT k, id FROM t) TO 's3://written/{mode}-by-k/' STORED AS CSV PARTITIONED BY (k);
-                 CREATE EXTERNAL TABLE u (id BIGINT, k BIGINT) STORED AS CSV PARTITIONED BY (k)
-                   LOCATION 's3://written/{mode}-by-k/' OPTIONS ('format.has_header' 'true');
-                 SELECT k, count(*) AS n, sum(id) AS s FROM u GROUP BY k ORDER BY k"
+                 CREATE TABLE u_{mode} USING csv PARTITIONED BY (k) LOCATION 's3://written/{mode}-by-k/' AS SELECT k, id FROM t;
+                 SELECT k, count(*) AS n, sum(id) AS s FROM u_{mode} GROUP BY k ORDER BY k"
             ),
         );
         let mode_flag = format!("firesteel.execution.mode={mode}");
@@ -81,10 +82,8 @@ fn a_file_that_is_too_large_for_one_copy_is_put_into_place_by_parts() {
     let cluster = Cluster::start(1, 1);
     let script = cluster.script(
         "large.sql",
-        "SET datafusion.execution.minimum_parallel_output_files = 1;
-         COPY (SELECT value AS id, md5(CAST(value AS VARCHAR)) AS h FROM generate_series(1, 300000)) TO 's3://large/a b/'
-           STORED AS CSV;
-         CREATE EXTERNAL TABLE t (id BIGINT, h VARCHAR) STORED AS CSV LOCATION 's3://large/a%20b/' OPTIONS ('format.has_header' 'true');
+        "INSERT OVERWRITE DIRECTORY 's3://large/a b/' USING csv SELECT id, md5(string(id)) AS h FROM range(1, 300001, 1, 1);
+         CREATE TEMPORARY VIEW t (id BIGINT, h STRING) USING csv OPTIONS (path 's3://large/a b/');
          SELECT count(*) AS n, sum(id) AS s, count(DISTINCT h) AS d FROM t",
     );
     let run = submit(&cluster, &seen.endpoint(), &["--conf", "firesteel.store.copy_part_size=5m"], &script);
@@ -121,13 +120,11 @@ fn a_write_needs_no_rights_outside_its_target_and_a_failed_one_leaves_the_old_ta
     });
     let cluster = Cluster::start(1, 1);
     let overwrite = |rows: u32| {
-        let warehouse = format!("spark.sql.warehouse.dir={}/warehouse", cluster.dir().display());
         let sql = format!(
             "CREATE TABLE IF NOT EXISTS t (id BIGINT, p BIGINT) USING parquet PARTITIONED BY (p) LOCATION 's3://rights/exports/sales/';
              INSERT OVERWRITE t SELECT id, id % 3 FROM range({rows})"
         );
-        let flags = ["--dialect", "spark", "--conf", &warehouse];
-        submit(&cluster, &store.endpoint(), &flags, &cluster.script("overwrite.sql", &sql))
+        submit(&cluster, &store.endpoint(), &[], &cluster.script("overwrite.sql", &sql))
     };
     rows(&overwrite(10));
     let old = s3.keys("rights", "");
@@ -157,28 +154,17 @@ fn a_write_that_fails_or_is_cancelled_leaves_no_open_upload() {
         Answer::new(request, "403 Forbidden", "", b"")
     });
     let cluster = Cluster::start(1, 1);
-    // So few rows stay one batch, and so one file that is large enough for parts.
-    let copy = |target| {
-        format!(
-            "COPY (SELECT repeat('x', 60000) AS t FROM range(200)) TO 's3://uploads/{target}' STORED AS CSV"
-        )
-    };
-    let spark = "CREATE TABLE t USING text LOCATION 's3://uploads/t' AS SELECT repeat('x', 1000) AS t FROM range(0, 12000, 1, 1)";
+    // One file, which is large enough for parts.
+    let rows = "SELECT repeat('x', 1000) AS t FROM range(0, 12000, 1, 1)";
+    let directory = format!("INSERT OVERWRITE DIRECTORY 's3://uploads/d' USING csv {rows}");
+    let table = format!("CREATE TABLE t USING text LOCATION 's3://uploads/t' AS {rows}");
     let warehouse = format!("spark.sql.warehouse.dir={}/warehouse", cluster.dir().display());
-    let cases = [
-        ("firesteel", copy("d/"), false),
-        ("firesteel", copy("f.csv"), false),
-        ("spark", spark.to_owned(), false),
-        ("firesteel", copy("d/"), true),
-        ("firesteel", copy("f.csv"), true),
-        ("spark", spark.to_owned(), true),
-    ];
-    for (dialect, sql, is_cancelled) in cases {
+    for (sql, is_cancelled) in [(&directory, false), (&table, false), (&directory, true), (&table, true)] {
         let barrier = Arc::new(Barrier::new(2));
         *state.lock().unwrap() = is_cancelled.then(|| Arc::clone(&barrier));
         let begun = || store.asked().iter().filter(|request| request.line.contains("?uploads")).count();
         let before = begun();
-        let mut submit = cluster.submit(["--dialect", dialect, "--conf", &warehouse, "-e", &sql]);
+        let mut submit = cluster.submit(["--conf", &warehouse, "-e", sql]);
         let mut running = Started::of(s3::reach(&mut submit, &store.endpoint()));
         if is_cancelled {
             wait_for("a part", Duration::from_secs(60), || {
@@ -208,25 +194,32 @@ fn a_write_that_fails_or_is_cancelled_leaves_no_open_upload() {
 fn files_of_the_same_path_size_and_second_are_not_taken_for_each_other() {
     let Some(s3) = &S3::start() else { return };
     s3.make_bucket("twin-a").make_bucket("twin-b");
-    let write = |bucket: &str, value: u32| {
-        format!("COPY (SELECT {value} AS a) TO 's3://{bucket}/t.parquet' STORED AS PARQUET;\n")
-    };
-    let table = |name: &str, bucket: &str| {
-        format!("CREATE EXTERNAL TABLE {name} STORED AS PARQUET LOCATION 's3://{bucket}/t.parquet';\n")
-    };
-    let sql = [
-        &write("twin-a", 1),
-        &write("twin-b", 2),
-        &table("a", "twin-a"),
-        &table("b", "twin-b"),
-        "SELECT a FROM a WHERE a = 1;\nSELECT a FROM b WHERE a = 2;\n",
-        &write("twin-a", 3),
-        "SELECT a FROM a WHERE a = 3;\nSELECT max(a) AS a FROM a;\n",
-    ];
-    assert_eq!(
-        rows(&local(&s3.endpoint(), &[], &sql.concat())).replace("\n\n", "\n"),
-        "a\n1\na\n2\na\n3\na\n3\n"
-    );
+    let directory = tempfile::tempdir().unwrap();
+    let files = [1, 2, 3].map(|value| {
+        let file = directory.path().join(format!("{value}.parquet"));
+        write_parquet(&format!("SELECT {value} AS a"), &file);
+        std::fs::read(file).unwrap()
+    });
+    s3.put("twin-a/t.parquet", &files[0]);
+    s3.put("twin-b/t.parquet", &files[1]);
+    s3.put("twin-a/later.parquet", &files[2]);
+
+    // The file has other content once the script has asked for the signal.
+    let (port, is_replaced) = (s3.port(), AtomicBool::new(false));
+    let store = StandIn::start(move |_, request| {
+        if request.line.contains("/replace.csv") {
+            is_replaced.store(true, Ordering::SeqCst);
+            return object(request, b"1\n");
+        }
+        let name = if is_replaced.load(Ordering::SeqCst) { "/later.parquet" } else { "/t.parquet" };
+        Request { line: request.line.replace("/t.parquet", name), ..request.clone() }.pass(port)
+    });
+    let sql = "SELECT a FROM parquet.`s3://twin-a/t.parquet` WHERE a = 1;
+        SELECT a FROM parquet.`s3://twin-b/t.parquet` WHERE a = 2;
+        CREATE TEMPORARY VIEW signal (a INT) USING csv OPTIONS (path 's3://twin-a/replace.csv');
+        SELECT a FROM parquet.`s3://twin-a/t.parquet` WHERE a = 3;
+        SELECT max(a) AS a FROM parquet.`s3://twin-a/t.parquet`";
+    assert_eq!(rows(&local(&store.endpoint(), &[], sql)).replace("\n\n", "\n"), "a\n1\na\n2\na\n3\na\n3\n");
 }
 
 #[test]
@@ -242,10 +235,7 @@ fn more_files_than_a_listing_has_on_a_page_are_all_read() {
         let line = request.line.replace("list-type=2", "list-type=2&max-keys=10");
         Request { line, ..request.clone() }.pass(port)
     });
-    let sql =
-        "CREATE EXTERNAL TABLE t STORED AS CSV LOCATION 's3://many/t/' OPTIONS ('format.has_header' 'true');
-               SELECT count(*) AS n, sum(a) AS s FROM t";
-    assert_eq!(rows(&local(&short_pages.endpoint(), &[], sql)), "n,s\n35,595\n");
+    assert_eq!(rows(&local(&short_pages.endpoint(), &[], &sum_of("s3://many/t/"))), "n,s\n35,595\n");
     let pages =
         short_pages.asked().iter().filter(|request| request.line.contains("continuation-token=")).count();
     assert!(pages >= 3, "{pages}");
@@ -256,17 +246,16 @@ fn a_week_that_a_join_chooses_opens_at_most_twice_its_files() {
     let Some(s3) = &S3::start() else { return };
     s3.make_bucket("days");
     let cluster = Cluster::start(1, 1);
-    let flags = ["--dialect", "spark"];
     let write = "CREATE TABLE sales USING parquet PARTITIONED BY (day) LOCATION 's3://days/sales' AS SELECT id, int(id % 30) AS day FROM range(90);
                  CREATE TABLE days USING parquet LOCATION 's3://days/days' AS SELECT id AS day, id DIV 7 AS week FROM range(30)";
-    rows(&submit(&cluster, &s3.endpoint(), &flags, &cluster.script("write.sql", write)));
+    rows(&submit(&cluster, &s3.endpoint(), &[], &cluster.script("write.sql", write)));
 
     let port = s3.port();
     let counting = StandIn::start(move |_, request| request.clone().pass(port));
     // A query of small tables keeps the order of its rows, and gets no rules.
     let join = "SET spark.sql.files.openCostInBytes = 1;
                 SELECT count(id) AS n FROM parquet.`s3://days/sales` s JOIN parquet.`s3://days/days` d ON s.day = d.day WHERE week = 3";
-    let run = submit(&cluster, &counting.endpoint(), &flags, &cluster.script("join.sql", join));
+    let run = submit(&cluster, &counting.endpoint(), &[], &cluster.script("join.sql", join));
     assert!(rows(&run).ends_with("n\n21\n"), "{}", run.stdout);
 
     let asked = counting.asked();
@@ -287,7 +276,7 @@ fn object(request: &Request, body: &[u8]) -> Answer {
     Answer::part(request, "ETag: \"1\"\r\nLast-Modified: Mon, 21 Dec 2026 10:00:00 GMT\r\n", body)
 }
 
-/// 2 MB of CSV: DataFusion reads it in pieces.
+/// 2 MB of CSV.
 fn numbers() -> Vec<u8> {
     let lines = (1..=250_000).map(|number| format!("{number:07}\n"));
     std::iter::once("a\n".to_owned()).chain(lines).collect::<String>().into_bytes()
@@ -297,7 +286,7 @@ const SUM: &str = "n,s\n250000,31250125000\n";
 
 fn sum_of(address: &str) -> String {
     format!(
-        "CREATE EXTERNAL TABLE t (a BIGINT) STORED AS CSV LOCATION '{address}' OPTIONS ('format.has_header' 'true');
+        "CREATE TEMPORARY VIEW t (a BIGINT) USING csv OPTIONS (path '{address}', header true);
          SELECT count(*) AS n, sum(a) AS s FROM t"
     )
 }
@@ -391,9 +380,7 @@ fn a_login_in_an_address_opens_and_is_not_shown() {
 /// Azure may say that it copies before it has.
 #[test]
 fn a_copy_that_comes_later_is_waited_for_and_one_that_fails_is_an_error() {
-    let write = "COPY (SELECT 5 AS a) TO 'az://shop/out/' STORED AS CSV;
-                 CREATE EXTERNAL TABLE t STORED AS CSV LOCATION 'az://shop/out/';
-                 SELECT a FROM t";
+    let write = "INSERT OVERWRITE DIRECTORY 'az://shop/out/' USING json SELECT 5 AS a; SELECT a FROM json.`az://shop/out/`";
     for fails in [false, true] {
         let container = Arc::new(Container::default());
         let blobs = Arc::clone(&container);
@@ -447,5 +434,5 @@ fn a_signed_address_is_asked_for_as_it_is_and_never_shown() {
     assert!(run.stderr.contains("403") && run.stderr.contains("t.csv"), "{}", run.stderr);
     assert!(!run.stderr.contains("guess"), "{}", run.stderr);
     let run = local(&server.endpoint(), &[], &sum_of(&address("guess").replace("t.csv", "")));
-    assert!(run.stderr.contains("can only mean a file") && !run.stderr.contains("guess"), "{}", run.stderr);
+    assert!(run.code == 1 && !run.stderr.contains("guess"), "{}", run.stderr);
 }

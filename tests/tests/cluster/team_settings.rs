@@ -34,7 +34,7 @@ print(spark.read.parquet('t').count())";
     let site = "<configuration><property><name>fs.defaultFS</name><value>unknown://lake</value></property></configuration>";
     write(home, "hadoop/core-site.xml", site);
     let sql = format!("INSERT OVERWRITE DIRECTORY '{}/t' USING parquet SELECT 1", home.display());
-    let elsewhere = run(home, &["--master=local", "--dialect=spark", "-e", &sql]);
+    let elsewhere = run(home, &["--master=local", "-e", &sql]);
     assert!(elsewhere.code == 1 && elsewhere.stderr.contains("unknown"), "{elsewhere:?}");
     assert!(home.join("t/day=2").exists());
 }
@@ -43,7 +43,7 @@ print(spark.read.parquet('t').count())";
 fn a_setting_that_protects_is_followed_or_fails_the_job() {
     let home = tempfile::tempdir().unwrap();
     let with = |setting: &str, sql: &str| {
-        let flags = ["--master=local", "--dialect=spark", "--conf=spark.bank.pin=1234", "-o", "csv"];
+        let flags = ["--master=local", "--conf=spark.bank.pin=1234", "-o", "csv"];
         run(home.path(), &[&flags[..], &["--conf", setting, "-e", sql]].concat())
     };
 

@@ -1,7 +1,7 @@
 //! The 99 TPC-DS queries, in every mode of execution, over one to three executors.
 //!
-//! Half of them run in Spark's dialect, against Spark's recorded answers, and the next seed takes the other half. An eighth also
-//! runs in the default dialect, against one process. A long run has all of them everywhere.
+//! Half of them run against Spark's recorded answers, and the next seed takes the other half. An eighth also runs against one
+//! process. A long run has all of them everywhere.
 
 use crate::pyspark::assert_sparks_answers;
 use firesteel_tests::Share;

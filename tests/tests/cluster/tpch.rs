@@ -74,7 +74,7 @@ fn results_equal_single_process_datafusion_when_memory_is_short() {
             .assert_equal(&cluster, &[&memory[..], &spread[..]].concat());
         // Whether one of the 22 has to spill hangs by a hair; this one, whose groups are some 40 MiB, must.
         let groups = "SELECT count(*) AS n, sum(n) AS m FROM (SELECT l_comment, count(*) AS n FROM lineitem GROUP BY l_comment);\n";
-        let script = cluster.script("groups.sql", &format!("{}{groups}", TPCH.tables(&TPCH.data(0.1))));
+        let script = cluster.script("groups.sql", &format!("{}{groups}", TPCH.views(&TPCH.data(0.1))));
         let plenty = cluster.csv("cluster", &script, &[]);
         assert_eq!(cluster.csv("cluster", &script, &[&memory[..], &spread[..]].concat()), plenty);
         // `auto` runs it pipelined, as groups can spill; how much they do is told of staged queries alone.

@@ -1,14 +1,15 @@
 //! Rows do not depend on how many tasks make them, nor on what a plan goes through on its way to them.
 
 use firesteel_tests::cluster::{Cluster, Run, binary};
+use firesteel_tests::hosts::write_parquet;
 use firesteel_tests::matrix::{MODES, SPREAD};
 use std::process::Command;
 
 /// One file with few rows, which tasks of a small size still share.
 const TABLES: &str = "
-    COPY (SELECT id, id % 300 AS k, (id * 7919) % 1000 AS v FROM (SELECT unnest(range(0, 5000)) AS id)) TO 'DIR/docs.parquet';
-    CREATE EXTERNAL TABLE docs STORED AS PARQUET LOCATION 'DIR/docs.parquet';
-    CREATE EXTERNAL TABLE r (id INT, v INT) STORED AS CSV LOCATION 'DIR/r.csv' OPTIONS ('format.has_header' 'true');";
+    SET spark.sql.files.openCostInBytes = 0;
+    CREATE TEMPORARY VIEW docs USING parquet OPTIONS (path 'DIR/docs.parquet');
+    CREATE TEMPORARY VIEW r (id INT, v INT) USING csv OPTIONS (path 'DIR/r.csv', header true);";
 
 const QUERIES: &[(&str, &str)] = &[
     (
@@ -37,11 +38,11 @@ const QUERIES: &[(&str, &str)] = &[
     ("SELECT count(*) AS n FROM docs WHERE EXISTS (SELECT 1 FROM r LIMIT 1)", "n\n5000\n"),
     ("SELECT count(*) AS n FROM (SELECT id FROM r LIMIT 3) a CROSS JOIN docs", "n\n15000\n"),
     ("SELECT NULL AS x FROM r ORDER BY id LIMIT 2", "x\n\n\n"),
-    ("SELECT count(*) AS n FROM (SELECT id FROM docs LIMIT 4294967296)", "n\n5000\n"),
+    ("SELECT count(*) AS n FROM (SELECT id FROM docs LIMIT 2147483647)", "n\n5000\n"),
     // A page of what is sorted already.
     ("SELECT id FROM (SELECT id FROM docs ORDER BY id LIMIT 5 OFFSET 2) q ORDER BY id", "id\n2\n3\n4\n5\n6\n"),
     ("SELECT id FROM (SELECT id FROM r ORDER BY id OFFSET 2) q ORDER BY id DESC", "id\n4\n3\n"),
-    ("SELECT id FROM (SELECT id, v FROM r ORDER BY v, id OFFSET 2) q ORDER BY v, id DESC LIMIT 1", "id\n4\n"),
+    ("SELECT id FROM (SELECT id, v FROM r ORDER BY v NULLS LAST, id OFFSET 2) q ORDER BY v NULLS LAST, id DESC LIMIT 1", "id\n4\n"),
     // One value in all rows is still a key, also on another executor than its own.
     (
         "SELECT max(s) AS n FROM (SELECT sum(c) OVER (PARTITION BY c ORDER BY b, a) AS s
@@ -75,6 +76,10 @@ const QUERIES: &[(&str, &str)] = &[
 fn rows_are_the_same_however_a_query_is_spread() {
     let cluster = Cluster::start(2, 1);
     std::fs::write(cluster.dir().join("r.csv"), "id,v\n1,10\n2,\n3,30\n4,30\n").unwrap();
+    write_parquet(
+        "SELECT id, id % 300 AS k, id * 7919 % 1000 AS v FROM range(5000)",
+        &cluster.dir().join("docs.parquet"),
+    );
     let queries: String = QUERIES.iter().map(|(sql, _)| format!("{sql};\n")).collect();
     let tables = TABLES.replace("DIR", &cluster.dir().display().to_string());
     let script = cluster.script("rows.sql", &format!("{tables}\n{queries}"));
@@ -86,30 +91,5 @@ fn rows_are_the_same_however_a_query_is_spread() {
         let mode = format!("firesteel.execution.mode={mode}");
         let flags = [&SPREAD[..], &["--conf", &mode]].concat();
         assert_eq!(cluster.csv("client", &script, &flags), expected.join("\n"), "{mode}");
-    }
-}
-
-/// What nothing is said of is written as in one process.
-#[test]
-fn files_have_their_dates_and_what_their_options_say() {
-    let cluster = Cluster::start(1, 1);
-    let row = "SELECT 1 AS id, DATE '2024-01-05' AS day, TIMESTAMP '2024-01-05 10:11:12' AS at, TIME '10:11:12' AS t";
-    let dir = cluster.dir().display();
-    let script = cluster.script(
-        "dates.sql",
-        &format!(
-            "COPY ({row}) TO '{dir}/plain.csv';
-             COPY ({row}) TO '{dir}/told.csv' OPTIONS ('format.date_format' '%d.%m.%Y', 'format.has_header' 'false')"
-        ),
-    );
-    for mode in MODES {
-        cluster.csv("client", &script, &["--conf", &format!("firesteel.execution.mode={mode}")]);
-        let written = |file: &str| std::fs::read_to_string(cluster.dir().join(file)).unwrap();
-        assert_eq!(
-            written("plain.csv"),
-            "id,day,at,t\n1,2024-01-05,2024-01-05T10:11:12,10:11:12\n",
-            "{mode}"
-        );
-        assert_eq!(written("told.csv"), "1,05.01.2024,2024-01-05T10:11:12,10:11:12\n", "{mode}");
     }
 }

@@ -92,7 +92,6 @@ fn assert_one_command_is_enough(home: &Home) {
         );
     };
     assert_says(&["sql", "-e", "SELECT 7 / 2"], 0, "3.5", "in local mode");
-    assert_says(&["sql", "--dialect=firesteel", "-o", "csv", "-e", "SELECT 7 / 2 AS n"], 0, "n\n3\n", "");
     assert_says(&["doctor"], 0, "local mode", "");
     assert_says(&["status"], 0, "PySpark runs on Firesteel", "");
 
@@ -195,11 +194,11 @@ fn the_wheel_runs_scripts_without_a_cluster_and_on_one() {
         printed(submit.args(["--master", master, "--deploy-mode", "cluster", "-o", "csv", "-e", sql]));
     assert!(found.ends_with("n\n7\n") && home.path(".firesteel/warehouse/t").is_dir(), "{found}");
 
-    let divide = |flags: &[&str]| {
-        let mut submit = home.command("env/bin/submit");
-        Run::of(submit.args(["--master", master, "-e", "SELECT 7 / 2"]).args(flags).output().unwrap()).stderr
-    };
-    assert!(divide(&[]).contains("3.5 in Spark") && !divide(&["--dialect=firesteel"]).contains("Spark"));
+    let mut divide = home.command("env/bin/submit");
+    assert_eq!(
+        printed(divide.args(["--master", master, "-o", "csv", "-e", "SELECT 7 / 2 AS n"])),
+        "n\n3.5\n"
+    );
 
     let stopped = printed(&mut home.command("env/bin/stop-all.sh"));
     assert!(stopped.contains("stopped worker-1") && stopped.contains("stopped master"), "{stopped}");

@@ -3,37 +3,23 @@
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::hosts::{parquet_files, write_parquet};
 use firesteel_tests::status::{named_application, stages};
+use firesteel_tests::suite::SPREAD_SMALL_TABLES;
 
 const ROWS: u64 = 90_000;
 
 /// Writes the query's rows over the table `source`, and returns the number of files. The rows keep their sum.
-fn files_written(
-    cluster: &Cluster,
-    dialect: &str,
-    query: &str,
-    partitioned_by: &str,
-    flags: &[&str],
-) -> usize {
+fn files_written(cluster: &Cluster, query: &str, partitioned_by: &str, flags: &[&str]) -> usize {
     let source = cluster.dir().join("source");
     let target = cluster.dir().join("target");
     let _ = std::fs::remove_dir_all(&target);
     let (from, to) = (source.display(), target.display());
-    let script = match dialect {
-        "spark" => format!(
-            "CREATE TEMPORARY VIEW source USING parquet OPTIONS (path '{from}');
-             DROP TABLE IF EXISTS target;
-             CREATE TABLE target USING parquet {partitioned_by} LOCATION '{to}' AS {query};
-             SELECT count(*) AS n, sum(id) AS s FROM parquet.`{to}`;"
-        ),
-        _ => format!(
-            "CREATE EXTERNAL TABLE source STORED AS PARQUET LOCATION '{from}/';
-             COPY ({query}) TO '{to}/' STORED AS PARQUET {partitioned_by};
-             SELECT count(*) AS n, sum(id) AS s FROM '{to}/';"
-        ),
-    };
-    let dialect = format!("--dialect={dialect}");
-    let usual =
-        [&dialect, "--num-executors=3", "--executor-cores=2", "--conf=firesteel.scan.bytesPerPartition=32k"];
+    let script = format!(
+        "CREATE TEMPORARY VIEW source USING parquet OPTIONS (path '{from}');
+         DROP TABLE IF EXISTS target;
+         CREATE TABLE target USING parquet {partitioned_by} LOCATION '{to}' AS {query};
+         SELECT count(*) AS n, sum(id) AS s FROM parquet.`{to}`;"
+    );
+    let usual = ["--num-executors=3", "--executor-cores=2", "--conf=firesteel.scan.bytesPerPartition=32k"];
     let small = ["--conf=spark.sql.files.openCostInBytes=0"];
     let result =
         cluster.csv("client", &cluster.script("write.sql", &script), &[&usual, &small[..], flags].concat());
@@ -55,24 +41,16 @@ fn few_rows_make_few_files_and_a_large_partition_has_several_writers() {
     let cluster = cluster_with_source();
     let by_day = "PARTITIONED BY (day)";
     let grouped = "SELECT id, day, count(*) AS n FROM source GROUP BY id, day";
-    for dialect in ["spark", "firesteel"] {
-        assert_eq!(files_written(&cluster, dialect, grouped, by_day, &[]), 30, "{dialect}");
-        assert_eq!(files_written(&cluster, dialect, "SELECT * FROM source", by_day, &[]), 30, "{dialect}");
-        // DataFusion's `minimum_parallel_output_files` has a writer deal its rows to two.
-        assert_eq!(
-            files_written(&cluster, dialect, grouped, "", &[]),
-            if dialect == "spark" { 1 } else { 2 }
-        );
+    assert_eq!(files_written(&cluster, grouped, by_day, &[]), 30);
+    assert_eq!(files_written(&cluster, "SELECT * FROM source", by_day, &[]), 30);
+    assert_eq!(files_written(&cluster, grouped, "", &[]), 1);
+    assert_eq!(files_written(&cluster, "SELECT /*+ REPARTITION(2) */ * FROM source", "", &[]), 2);
 
-        let one_day = "SELECT id, day / 100 > 1 AS day FROM source";
-        let files =
-            files_written(&cluster, dialect, one_day, by_day, &["--conf=firesteel.staged.bytesPerTask=200k"]);
-        assert!((3..20).contains(&files), "{dialect}: {files}");
-    }
-    assert_eq!(files_written(&cluster, "spark", "SELECT /*+ REPARTITION(2) */ * FROM source", "", &[]), 2);
+    let one_day = "SELECT id, day / 100 > 1 AS day FROM source";
+    let files = files_written(&cluster, one_day, by_day, &["--conf=firesteel.staged.bytesPerTask=200k"]);
+    assert!((3..20).contains(&files), "{files}");
 }
 
-/// DataFusion writes this format, and would choose its writers by bytes.
 #[test]
 fn a_repartition_decides_the_files_of_a_format_that_spark_lacks() {
     let cluster = cluster_with_source();
@@ -81,11 +59,7 @@ fn a_repartition_decides_the_files_of_a_format_that_spark_lacks() {
         "INSERT OVERWRITE DIRECTORY '{directory}/target' USING arrow
          SELECT /*+ REPARTITION(1) */ * FROM parquet.`{directory}/source`"
     );
-    let flags = [
-        "--dialect=spark",
-        "--conf=firesteel.scan.bytesPerPartition=32k",
-        "--conf=spark.sql.files.openCostInBytes=0",
-    ];
+    let flags = ["--conf=firesteel.scan.bytesPerPartition=32k", "--conf=spark.sql.files.openCostInBytes=0"];
     cluster.csv("client", &cluster.script("arrow.sql", &script), &flags);
 
     let files =
@@ -100,7 +74,7 @@ fn a_repartition_decides_the_files_of_a_format_that_spark_lacks() {
 fn merged_tasks_give_the_rows_of_the_planned_ones() {
     let cluster = cluster_with_source();
     let script = format!(
-        "CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION '{}/source/';
+        "{SPREAD_SMALL_TABLES}CREATE TEMPORARY VIEW t USING parquet OPTIONS (path '{}/source');
          SELECT count(*), count(a.id), count(b.id) FROM t a FULL JOIN t b ON a.id = b.id * 2;
          SELECT count(*), sum(n * n) FROM (SELECT id % 1000, count(*) AS n FROM t GROUP BY 1);
          SELECT sum(id * place) FROM (SELECT id, rank() OVER (PARTITION BY day ORDER BY id) AS place FROM t);

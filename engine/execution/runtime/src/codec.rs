@@ -1,7 +1,6 @@
 //! Operators of ours on their way to executors (`proto/firesteel/v1/plan.proto`).
 
 use crate::cached::CachedScanExec;
-use crate::files::PackedTextScan;
 use crate::filters::{CollectKeysExec, FilterRowsExec, SelectiveScanExec};
 use crate::plans::group_limits::WindowGroupLimitExec;
 use crate::plans::rules::unsure::UnsureExec;
@@ -77,7 +76,6 @@ operators! {
     Unsure: UnsureExec,
     WindowGroupLimit: WindowGroupLimitExec,
     WorkTable: WorkTableExec,
-    TextFiles: PackedTextScan,
 }
 
 #[derive(Debug)]

@@ -3,14 +3,13 @@
 
 use datafusion::error::DataFusionError;
 use firesteel_common::redacted;
-use firesteel_sources::directory::WRITABLE;
 use serde_json::Value;
 use std::borrow::Cow;
 
 /// What datafusion-distributed says when a part of a query asks for another that has been kept waiting for ten minutes.
 pub const KEPT_WAITING: &str = "timed-out while waiting for the plan";
 
-/// How an error of Spark's dialect begins. It goes on as one JSON object.
+/// How one of Spark's error conditions begins. It goes on as one JSON object.
 const CONDITION: &str = "spark:{";
 
 /// A longer text is cut,
@@ -31,12 +30,12 @@ fn condition(text: &str) -> Option<Value> {
     serde_json::Deserializer::from_str(json).into_iter().next()?.ok()
 }
 
-/// Whether an error of Spark's dialect is about a value, as a division by zero is: its SQLSTATE has the class 22.
+/// Whether one of Spark's error conditions is about a value, as a division by zero is: its SQLSTATE has the class 22.
 pub fn is_data_exception(text: &str) -> bool {
     condition(text).is_some_and(|value| value["state"].as_str().is_some_and(|state| state.starts_with("22")))
 }
 
-/// An error of Spark's dialect as Spark shows it, `[DIVIDE_BY_ZERO] …`; any other as it is.
+/// One of Spark's error conditions as Spark shows it, `[DIVIDE_BY_ZERO] …`; any other as it is.
 pub fn with_plain_condition(text: &str) -> String {
     let plain = || {
         let value = condition(text)?;
@@ -112,23 +111,11 @@ fn innermost(error: &DataFusionError) -> String {
 fn plain(text: &str) -> String {
     let text =
         text.split("\nThis issue was likely caused by a bug in DataFusion's code").next().unwrap_or(text);
-    if text.contains("Error encountered while finalizing writes") {
-        return format!(
-            "the result could not be written to its end: the target is not writable, or the disk is full\nhint: {WRITABLE}"
-        );
-    }
     // Where Azure or Google gets no login, that of a machine in the cloud is asked for.
     if text.contains("169.254.169.254") && !text.contains("\nhint: ") {
         return format!(
             "{text}\nhint: there is no login for this store: give one in ~/.firesteel/defaults.conf, or for what is public, --conf \
              firesteel.store.skip_signature=true. submit doctor URL shows who asks"
-        );
-    }
-    // As other tools take them; here a script is no place for keys.
-    if ["aws", "gcp", "azure"].iter().any(|store| text.contains(&format!("config namespace \"{store}\""))) {
-        return format!(
-            "{text}\nhint: options of stores are settings here: export AWS_ACCESS_KEY_ID and the like before submit, or put \
-             firesteel.store.aws_access_key_id and others into ~/.firesteel/defaults.conf"
         );
     }
     if text.contains("failed to decode Protobuf message") && text.ends_with("recursion limit reached") {

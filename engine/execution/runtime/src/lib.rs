@@ -1,11 +1,10 @@
-//! What drivers and executors have in common: sessions, plans and how they travel, files and stores, exchanges between tasks; and the
+//! What drivers and executors have in common: sessions, plans and how they travel, stores, exchanges between tasks; and the
 //! executor itself. Nothing here knows of scripts, applications or masters.
 
 pub mod cached;
 pub mod codec;
 pub mod error_text;
 pub mod executor;
-pub mod files;
 pub mod filters;
 pub mod find_error;
 pub mod memory;
@@ -22,7 +21,6 @@ pub mod settings;
 pub mod shuffle;
 pub mod spill_files;
 pub mod store;
-pub mod tables;
 pub mod tasks;
 pub mod test_functions;
 pub mod thread_cache;

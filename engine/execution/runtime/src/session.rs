@@ -1,6 +1,5 @@
 //! DataFusion sessions: one way to build them for the driver, the executors and the single process.
 
-use crate::files;
 use crate::memory::ThresholdPool;
 use crate::plans::rules::subqueries::values::single_value;
 use crate::plans::rules::with_functions;
@@ -13,7 +12,6 @@ use datafusion::execution::memory_pool::{MemoryPool, UnboundedMemoryPool};
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::prelude::SessionConfig;
-use firesteel_sources::columnar::ArrowFiles;
 use firesteel_sources::files::read_ahead;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -66,9 +64,8 @@ pub fn fit_to_memory(options: &mut ConfigOptions, memory_bytes: u64, slots: usiz
     Ok(())
 }
 
-/// The functions and file formats that drivers and executors know beyond DataFusion's own.
+/// The functions that drivers and executors know beyond DataFusion's own.
 pub fn with_extensions(builder: SessionStateBuilder) -> SessionStateBuilder {
-    let builder = ArrowFiles::register(firesteel_parquet::register(files::with_formats(builder)));
     let mut builder = with_functions(builder);
     builder.aggregate_functions().get_or_insert_default().push(Arc::new(single_value()));
     builder
@@ -78,18 +75,16 @@ pub fn with_extensions(builder: SessionStateBuilder) -> SessionStateBuilder {
 /// crate knows no front end.
 pub type TaskSetup = Arc<dyn Fn(SessionStateBuilder) -> SessionStateBuilder + Send + Sync>;
 
-/// The options that planning starts from: information schema on, the application's `datafusion.*` settings applied.
+/// The options that planning starts from: ours, and then the application's `datafusion.*` settings.
 pub fn config(settings: &Settings, target_partitions: usize) -> Result<SessionConfig> {
     let mut config = SessionConfig::new()
-        .with_target_partitions(target_partitions.max(crate::settings::MIN_TARGET_PARTITIONS))
-        .with_information_schema(true);
+        .with_target_partitions(target_partitions.max(crate::settings::MIN_TARGET_PARTITIONS));
     config.set_extension(Arc::new(settings.clone()));
     let options = config.options_mut();
     options.extensions.insert(StatementSettings {
         scheduler_pool: settings.scheduler_pool.clone(),
         excluded_rules: settings.excluded_rules,
     });
-    options.sql_parser.collect_spans = true;
     // Without one, TIMESTAMPTZ is a time of day anywhere, and instants are compared by their clocks.
     options.execution.time_zone = Some("UTC".to_owned());
     // `min(a)` would have scans leave out rows that `max(a + b)` beside it needs.

@@ -153,7 +153,7 @@ impl Settings {
             speculation: table::SPECULATION.read(conf)?,
             runtime_filters: table::RUNTIME_FILTERS.read(conf)?,
             excluded_rules: table::EXCLUDED_RULES.read(conf)?,
-            result_buffer_bytes: table::RESULT_BUFFER.read(conf)?.bytes(),
+            result_buffer_bytes: table::RESULT_BUFFER.read(conf)? as u64,
             result_max: table::RESULT_MAX.read(conf)?,
             max_restarts: table::MAX_RESTARTS.read(conf)?,
             scheduler_order: match table::SCHEDULER_MODE.read(conf)? {

@@ -11,22 +11,15 @@
 //! - `test_pace(value, 'DIR', n)`: each row takes `n` microseconds, however busy the machine is.
 //! - `test_hold_once(value, key, 'DIR')`: the same, but only the first that comes there stands still.
 //! - `test_hold_thread(value, key, 'DIR')`: the same as `test_hold`, but nothing else of the thread goes on either.
-//!
-//! Beside them, `STORED AS TEST_CSV` has DataFusion's own reader read CSV: the benchmark compares ours with it.
 
 use datafusion::arrow::array::Array;
 use datafusion::arrow::datatypes::DataType;
-use datafusion::catalog::Session;
-use datafusion::common::{GetExt, ScalarValue, exec_err};
-use datafusion::datasource::file_format::csv::CsvFormatFactory;
-use datafusion::datasource::file_format::{FileFormat, FileFormatFactory};
-use datafusion::datasource::listing_table_factory::ListingTableFactory;
+use datafusion::common::{ScalarValue, exec_err};
 use datafusion::error::Result;
 use datafusion::execution::SessionStateBuilder;
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
-use std::collections::HashMap;
 use std::fs::OpenOptions;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -48,31 +41,7 @@ fn all() -> [ScalarUDF; 7] {
 /// Adds all of this to a session.
 pub fn with_all(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     builder.scalar_functions().get_or_insert_default().extend(all().into_iter().map(Arc::new));
-    builder.file_formats().get_or_insert_default().push(Arc::new(TestCsv(CsvFormatFactory::new())));
-    let factories = builder.table_factories().get_or_insert_default();
-    factories.insert(TEST_CSV.to_owned(), Arc::new(ListingTableFactory::new()));
     builder
-}
-
-const TEST_CSV: &str = "TEST_CSV";
-
-#[derive(Debug)]
-struct TestCsv(CsvFormatFactory);
-
-impl GetExt for TestCsv {
-    fn get_ext(&self) -> String {
-        TEST_CSV.to_lowercase()
-    }
-}
-
-impl FileFormatFactory for TestCsv {
-    fn create(&self, state: &dyn Session, options: &HashMap<String, String>) -> Result<Arc<dyn FileFormat>> {
-        self.0.create(state, options)
-    }
-
-    fn default(&self) -> Arc<dyn FileFormat> {
-        self.0.default()
-    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

@@ -272,10 +272,7 @@ impl Catalog for JdbcCatalog {
     }
 
     async fn new_location(&self, _: &str, _: &str) -> Result<String> {
-        Err(failed(unsupported(
-            "CREATE TABLE in a database in this dialect",
-            "use COPY … STORED AS JDBC, or Spark's dialect",
-        )))
+        Err(failed(unsupported("a table of files in a database's catalog", "leave USING out")))
     }
 
     fn validate(&self, table: &TableMetadata) -> Result<()> {

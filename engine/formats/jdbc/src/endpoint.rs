@@ -67,7 +67,7 @@ impl Endpoint {
             other if url.starts_with("jdbc:") => {
                 return Err(unsupported(
                     format!("this use of jdbc:{other}"),
-                    "it needs postgresql, mysql, mariadb or sqlite; through its JDBC driver, Spark's dialect reads and writes its tables",
+                    "it needs postgresql, mysql, mariadb or sqlite; through its JDBC driver, format(\"jdbc\") reads and writes its tables",
                 ));
             }
             _ => return Err(usage()),

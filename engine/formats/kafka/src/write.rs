@@ -205,10 +205,10 @@ impl DataWriter for KafkaWriter {
         mut rows: SendableRecordBatchStream,
         _: &Arc<TaskContext>,
     ) -> datafusion::error::Result<CommitMessage> {
-        // Spark's dialect records the messages instead, and does not come here.
+        // A shadow run records the messages instead, and must not come here.
         firesteel_sources::shadow::refuse(
-            || "a write to Kafka in the default dialect".to_owned(),
-            "use Spark's SQL or a DataFrame",
+            || "this write to Kafka".to_owned(),
+            "use a DataFrame's format(\"kafka\")",
         )?;
 
         let (producer, mut count) = (PRODUCERS.take(&self.client).map_err(in_task)?, 0);

@@ -11,8 +11,6 @@ use firesteel_types::{Condition, DataType};
 use std::fmt::Debug;
 use std::sync::Arc;
 
-/// The options by which the default dialect finds a table of a catalog again.
-pub const IDENTIFIER: [&str; 3] = ["catalog", "namespace", "table"];
 /// The property with the owner of a table or a namespace.
 pub const OWNER: &str = "owner";
 const LOCATION: &str = "location";
@@ -91,11 +89,11 @@ pub fn describe(table: &dyn LakeTable, entry: &mut TableMetadata) {
 }
 
 /// The entry that a lake catalog would have for it.
-pub fn entry(table: &dyn LakeTable, namespace: &str, name: &str, options: Properties) -> TableMetadata {
+pub fn entry(table: &dyn LakeTable, namespace: &str, name: &str) -> TableMetadata {
     let (format, location) = (table.format().name().to_owned(), table.location().to_owned());
     let kind = TableKind::Table(TableFiles {
         format,
-        options,
+        options: Properties::new(),
         location,
         partition_by: Vec::new(),
         is_managed: true,
@@ -139,8 +137,7 @@ impl CatalogAdapter {
     fn no_entries<T>(&self, table: Option<&TableMetadata>) -> stored::Result<T> {
         match table.and_then(TableMetadata::view) {
             Some(_) => self.refused("a view", "a temporary view, or one in spark_catalog"),
-            None => self
-                .refused("this statement", "CREATE TABLE in Spark's dialect, with the catalog's own format"),
+            None => self.refused("this statement", "CREATE TABLE with the catalog's own format"),
         }
     }
 }
@@ -233,12 +230,8 @@ impl Catalog for CatalogAdapter {
     }
 
     async fn load_table(&self, database: &str, name: &str) -> stored::Result<Option<TableMetadata>> {
-        let options = IDENTIFIER
-            .into_iter()
-            .zip([&self.name, database, name])
-            .map(|(key, value)| (key.to_owned(), value.to_owned()));
         let table = self.inner()?.load_table(database, name).await.map_err(external)?;
-        Ok(table.map(|table| entry(table.as_ref(), database, name, options.collect())))
+        Ok(table.map(|table| entry(table.as_ref(), database, name)))
     }
 
     async fn new_location(&self, _: &str, _: &str) -> stored::Result<String> {

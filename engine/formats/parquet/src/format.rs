@@ -6,11 +6,11 @@ use crate::statistics::FileStatistics;
 use arrow::datatypes::{Fields, Schema, SchemaRef};
 use async_trait::async_trait;
 use datafusion::catalog::Session;
-use datafusion::common::{GetExt, Statistics, internal_datafusion_err};
+use datafusion::common::{Statistics, internal_datafusion_err};
 use datafusion::config::TableParquetOptions;
 use datafusion::datasource::file_format::file_compression_type::FileCompressionType;
-use datafusion::datasource::file_format::parquet::{ParquetFormat, ParquetFormatFactory};
-use datafusion::datasource::file_format::{FileFormat, FileFormatFactory, FileMeta};
+use datafusion::datasource::file_format::parquet::ParquetFormat;
+use datafusion::datasource::file_format::{FileFormat, FileMeta};
 use datafusion::datasource::physical_plan::parquet::{transform_binary_to_string, transform_schema_to_view};
 use datafusion::datasource::physical_plan::{
     FileScanConfig, FileScanConfigBuilder, FileSinkConfig, FileSource, ParquetSource,
@@ -18,7 +18,6 @@ use datafusion::datasource::physical_plan::{
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::Result;
-use datafusion::execution::SessionStateBuilder;
 use datafusion::physical_expr::{LexOrdering, LexRequirement};
 use datafusion::physical_plan::ExecutionPlan;
 use firesteel_macros::outline_futures;
@@ -29,42 +28,6 @@ use std::sync::Arc;
 
 /// So many schemas are in memory before they are merged.
 const FILES_AT_ONCE: usize = 1024;
-
-/// Has a session read all Parquet files through this crate. Planning needs [`crate::AdoptLibraryScans`] too, and executors
-/// [`crate::ParquetCodec`].
-pub fn register(mut builder: SessionStateBuilder) -> SessionStateBuilder {
-    let formats = builder.file_formats().get_or_insert_default();
-    formats.retain(|format| format.get_ext() != Factory.get_ext());
-    formats.push(Arc::new(Factory));
-    builder
-}
-
-#[derive(Debug)]
-struct Factory;
-
-impl GetExt for Factory {
-    fn get_ext(&self) -> String {
-        ParquetFormatFactory::new().get_ext()
-    }
-}
-
-impl FileFormatFactory for Factory {
-    fn create(
-        &self,
-        session: &dyn Session,
-        options: &HashMap<String, String>,
-    ) -> Result<Arc<dyn FileFormat>> {
-        let library = ParquetFormatFactory::new().create(session, options)?;
-        let library = library.downcast_ref::<ParquetFormat>();
-        let library =
-            library.ok_or_else(|| internal_datafusion_err!("Parquet's factory made another format"))?;
-        Ok(Arc::new(ParquetFileFormat::new(library.options().clone(), ReadOptions::default())))
-    }
-
-    fn default(&self) -> Arc<dyn FileFormat> {
-        Arc::new(ParquetFileFormat::new(TableParquetOptions::default(), ReadOptions::default()))
-    }
-}
 
 #[derive(Debug)]
 pub struct ParquetFileFormat {

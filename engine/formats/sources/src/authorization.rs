@@ -82,7 +82,7 @@ pub fn authorize_paths<'a>(
     })
 }
 
-/// As [`authorize_paths`], for Spark's dialect, which tells a shadow run more about its outputs.
+/// As [`authorize_paths`], for statements, which tell a shadow run more about its outputs.
 pub fn check_grants<'a>(
     runtime: &'a Arc<RuntimeEnv>,
     paths: &'a [String],

@@ -6,7 +6,7 @@ use std::error::Error;
 /// As [`crate::files::error::PERMANENT`], for what a database refuses each time.
 pub const REFUSED: &str = "a database has refused a task";
 
-/// An error of a format or a catalog, which both dialects can report.
+/// An error of a format or a catalog.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct SourceError {

@@ -1,13 +1,12 @@
-//! What a table format implements, so that both dialects and programs can read and write it.
+//! What a table format implements, so that statements can name it and executors can read and write it.
 
 use crate::SourceError;
-use crate::registry::Registry;
 use crate::scan::SplitReader;
 use crate::write::{DataWriter, WritePlan};
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use async_trait::async_trait;
-use datafusion::catalog::{Session, TableProvider};
+use datafusion::catalog::TableProvider;
 use datafusion::common::{internal_datafusion_err, internal_err};
 use datafusion::error::Result;
 use datafusion::execution::SessionState;
@@ -20,17 +19,27 @@ use std::sync::Arc;
 /// The option with the `predicates` of `spark.read.jdbc`, as a JSON array.
 pub const PREDICATES: &str = "jdbc predicates";
 
-/// A way to store tables. The driver calls `read` and `write`; executors call the two decoders.
+/// A way to store tables. Executors call the two decoders. The driver calls `read` and `write`, unless the format's connector
+/// plans its statements itself.
 #[async_trait]
 pub trait TableFormat: fmt::Debug + Send + Sync {
-    /// In lower case, as users write it after `STORED AS`, `USING` and in `format(…)`.
+    /// In lower case, as users write it after `USING` and in `format(…)`.
     fn name(&self) -> &str;
 
     /// The table as it is now. Called again for each query.
-    async fn read(&self, table: &TableSpec, cx: &Context<'_>) -> Result<LoadedTable>;
+    async fn read(&self, _table: &TableSpec, _state: &SessionState) -> Result<LoadedTable> {
+        Err(no_plain_table(self.name()).into())
+    }
 
     /// Plans a write of rows with `table.schema`, and changes nothing yet. `None`: the mode says to leave the table alone.
-    async fn write(&self, table: &TableSpec, mode: &SaveMode, cx: &Context<'_>) -> Result<Option<WritePlan>>;
+    async fn write(
+        &self,
+        _table: &TableSpec,
+        _mode: &SaveMode,
+        _state: &SessionState,
+    ) -> Result<Option<WritePlan>> {
+        Err(no_plain_table(self.name()).into())
+    }
 
     /// The inverse of [`DataWriter::encode`].
     fn decode_writer(&self, bytes: &[u8]) -> Result<Arc<dyn DataWriter>>;
@@ -41,13 +50,20 @@ pub trait TableFormat: fmt::Debug + Send + Sync {
     }
 }
 
+fn no_plain_table(format: &str) -> SourceError {
+    let message = format!(
+        "the format {format} is not supported here; in PySpark, use format(\"{format}\") with its options"
+    );
+    SourceError::new("0A000", message)
+}
+
 /// A table as a statement or a catalog describes it.
 #[derive(Clone, Default)]
 pub struct TableSpec {
     pub format: String,
     /// Absolute paths or URLs.
     pub paths: Vec<String>,
-    /// Keys are in lower case, without DataFusion's prefix `format.`.
+    /// Keys are in lower case.
     pub options: BTreeMap<String, String>,
     /// With the partition columns. `None` has the format infer it.
     pub schema: Option<SchemaRef>,
@@ -102,23 +118,3 @@ pub enum SaveMode {
 
 /// Runs a query on executors while another is planned, as schema inference does.
 pub type Run<'a> = dyn Fn(LogicalPlan) -> BoxFuture<'static, Result<Vec<RecordBatch>>> + Send + Sync + 'a;
-
-/// The session in which a table is read or written.
-#[derive(Clone, Copy)]
-pub struct Context<'a> {
-    /// Its runtime has the object stores.
-    pub state: &'a SessionState,
-    /// `spark.*` settings: the session's, or in the default dialect the application's.
-    pub settings: &'a BTreeMap<String, String>,
-    /// `None` where the dialect cannot run a query while it plans one.
-    pub run: Option<&'a Run<'a>>,
-}
-
-impl<'a> Context<'a> {
-    /// For a session without Spark's settings of its own.
-    pub fn new(session: &'a dyn Session, registry: &'a Registry) -> Result<Self> {
-        let state = session.as_any().downcast_ref::<SessionState>();
-        let state = state.ok_or_else(|| internal_datafusion_err!("this session knows no table formats"))?;
-        Ok(Self { state, settings: registry.settings(), run: None })
-    }
-}

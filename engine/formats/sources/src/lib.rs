@@ -1,5 +1,6 @@
-//! The table layer under both SQL dialects: formats, catalogs, scans, writes and their commit protocol. It knows no dialect.
+//! The table layer: formats, catalogs, scans, writes and their commit protocol. It knows no SQL.
 
+pub mod address;
 pub mod authorization;
 pub mod avro_encoding;
 pub mod aws;
@@ -18,11 +19,10 @@ pub mod replacement;
 pub mod scan;
 pub mod shadow;
 pub mod split_table;
-pub mod table;
 pub mod vended;
 pub mod warehouse;
 pub mod write;
 
 pub use error::SourceError;
-pub use format::{Context, LoadedTable, SaveMode, TableFormat, TableSpec};
+pub use format::{LoadedTable, SaveMode, TableFormat, TableSpec};
 pub use registry::{PlanTarget, Registry};

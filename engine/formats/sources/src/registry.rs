@@ -2,15 +2,12 @@
 
 use crate::SourceError;
 use crate::codec::SourcesCodec;
-use crate::format::{TableFormat, TableSpec};
-use crate::table::FormatTable;
-use datafusion::catalog::{Session, TableProvider};
-use datafusion::error::Result;
+use crate::format::TableFormat;
+use datafusion::catalog::Session;
 use datafusion::execution::SessionStateBuilder;
 use datafusion::prelude::SessionConfig;
 use datafusion_distributed::DistributedExt;
 use datafusion_proto::physical_plan::PhysicalExtensionCodec;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Adds something to a session that is being built.
@@ -35,15 +32,9 @@ pub struct Registry {
     task_functions: Vec<Extension>,
     planning: Vec<Extension>,
     rules: Option<Rules>,
-    settings: BTreeMap<String, String>,
 }
 
 impl Registry {
-    /// `settings` are the application's `spark.*` settings, for formats.
-    pub fn new(settings: BTreeMap<String, String>) -> Self {
-        Self { settings, ..Self::default() }
-    }
-
     pub fn add_format(&mut self, format: impl TableFormat + 'static) {
         self.formats.push(Arc::new(format));
     }
@@ -52,7 +43,7 @@ impl Registry {
         self.codecs.push(Arc::new(codec));
     }
 
-    /// Functions that statements of the default dialect may name.
+    /// Functions that both planning and tasks look up.
     pub fn add_functions(&mut self, functions: Extension) {
         self.functions.push(functions);
     }
@@ -62,7 +53,7 @@ impl Registry {
         self.task_functions.push(functions);
     }
 
-    /// What only planning needs: table factories, catalogs and handlers.
+    /// What only planning needs: handlers and extensions of the configuration.
     pub fn add_planning(&mut self, extension: Extension) {
         self.planning.push(extension);
     }
@@ -107,26 +98,12 @@ impl Registry {
         config.get_extension().unwrap_or_default()
     }
 
-    pub fn settings(&self) -> &BTreeMap<String, String> {
-        &self.settings
-    }
-
-    /// The formats that users are told of. Those with a dot in their names are one dialect's variants.
-    pub fn format_names(&self) -> impl Iterator<Item = &str> {
-        self.formats.iter().map(|format| format.name()).filter(|name| !name.contains('.'))
-    }
-
     /// Letter case does not matter.
     pub fn format(&self, name: &str) -> Result<Arc<dyn TableFormat>, SourceError> {
         let found = self.formats.iter().find(|format| format.name().eq_ignore_ascii_case(name));
         found.cloned().ok_or_else(|| {
-            let known = self.format_names().collect::<Vec<_>>().join(", ");
+            let known = Vec::from_iter(self.formats.iter().map(|format| format.name())).join(", ");
             SourceError::new("42K02", format!("the format {name} is not supported; use one of {known}"))
         })
-    }
-
-    /// A table for DataFusion that can be read and inserted into. Each query sees the rows that it has then.
-    pub async fn table(&self, table: &TableSpec, session: &dyn Session) -> Result<Arc<dyn TableProvider>> {
-        Ok(Arc::new(FormatTable::open(self.format(&table.format)?, table.clone(), session).await?))
     }
 }

@@ -12,11 +12,8 @@ use datafusion::logical_expr::{
 };
 
 /// DataFusion's functions that have an answer for all arguments.
-const INFALLIBLE: [&str; 25] = [
-    "array_has",
-    "array_length",
+const INFALLIBLE: [&str; 22] = [
     "btrim",
-    "cardinality",
     "character_length",
     "coalesce",
     "concat",

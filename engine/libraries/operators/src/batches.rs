@@ -205,7 +205,7 @@ impl SlicedProjection {
             self.rows = rows_per_batch(row_bytes(&projected), usize::MAX);
         }
 
-        // A batch that turns out to fit stays one: a pandas UDF sees where batches end, and so do the files of a `COPY`.
+        // A batch that turns out to fit stays one: a pandas UDF sees where batches end.
         let Some(rest) = self.pending.take_if(|rest| batch.num_rows() + rest.num_rows() <= 2 * self.rows)
         else {
             return Ok(Some(projected));

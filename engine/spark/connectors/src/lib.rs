@@ -1,4 +1,4 @@
-//! The connectors of Spark's dialect: what each statement does with a table of each format.
+//! The connectors: what each statement does with a table of each format.
 
 mod budget;
 mod delta;

@@ -10,7 +10,7 @@ use datafusion::error::DataFusionError;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder, cast, lit};
 use firesteel_operators::{Arrangement, Spread};
 use firesteel_sources::write::WritePlan;
-use firesteel_sources::{Context, Registry, SourceError, TableFormat, TableSpec};
+use firesteel_sources::{Registry, SourceError, TableFormat, TableSpec};
 use firesteel_spark_functions::{arrow_type, spark_type};
 use firesteel_spark_tree::{Condition, Field, Options};
 use std::sync::Arc;
@@ -36,7 +36,7 @@ pub async fn read(
     paths: &[String],
 ) -> Result<Scan, Condition> {
     let spec = TableSpec { schema: schema.map(arrow), paths: paths.to_vec(), ..spec(name, options) };
-    let table = format(files, name)?.read(&spec, &context(files)).await.map_err(condition)?;
+    let table = format(files, name)?.read(&spec, files.state).await.map_err(condition)?;
     let field = |field: &Arc<::arrow::datatypes::Field>| {
         Ok(Field::new(field.name(), spark_type(field.data_type())?, true))
     };
@@ -74,7 +74,7 @@ pub async fn write(
         partition_by: partition_by.into_iter().map(|at| output.columns[at].name.clone()).collect(),
         ..spec(name, output.options)
     };
-    let plan = format.write(&spec, output.mode, &context(files)).await.map_err(condition)?;
+    let plan = format.write(&spec, output.mode, files.state).await.map_err(condition)?;
     Ok(plan.map(|plan| WritePlan { arrangement: combined(plan.arrangement, output.arrangement), ..plan }))
 }
 
@@ -93,10 +93,6 @@ fn spec(format: &str, options: &Options) -> TableSpec {
     let mut options = options.clone();
     options.retain(|key, _| !matches!(key.as_str(), "path" | "partitionoverwritemode"));
     TableSpec { format: format.to_owned(), options, ..TableSpec::default() }
-}
-
-fn context<'a>(files: &Files<'a>) -> Context<'a> {
-    Context { state: files.state, settings: files.settings, run: Some(files.run) }
 }
 
 fn condition(error: DataFusionError) -> Condition {

@@ -1,7 +1,7 @@
-//! ORC, Avro and whole files: formats whose files name their own columns, which are fitted to those of the table.
+//! ORC, Avro, Arrow and whole files: formats whose files name their own columns, which are fitted to those of the table.
 
 use crate::scan::Kind;
-use crate::{Files, avro, options, orc};
+use crate::{Files, avro, ipc, options, orc};
 use arrow::array::*;
 use arrow::datatypes::{DataType as Arrow, FieldRef, Schema, SchemaRef};
 use datafusion::error::{DataFusionError, Result};
@@ -24,6 +24,7 @@ use std::sync::Arc;
 pub enum Typed {
     Orc,
     Avro,
+    Arrow,
     /// One row for each file.
     BinaryFile,
 }
@@ -126,6 +127,7 @@ impl Typed {
         match self {
             Self::Orc => "ORC",
             Self::Avro => "Avro",
+            Self::Arrow => "Arrow",
             Self::BinaryFile => "binaryFile",
         }
     }
@@ -160,6 +162,7 @@ impl Typed {
         match self {
             Self::Orc => Ok(orc::File::open(store, file.clone()).await?.columns),
             Self::Avro => avro::File::open(store, file.clone(), options.avro_schema.clone()).await?.columns(),
+            Self::Arrow => ipc::columns(&store, file).await,
             Self::BinaryFile => {
                 let columns = [
                     ("path", DataType::String),
@@ -218,6 +221,9 @@ impl Typed {
             wanted.iter().any(|at| table.field(*at).name().to_lowercase() == name.to_lowercase())
         };
         Ok(match self {
+            Self::Arrow => {
+                ipc::batches(Part { store, file, address, range, table, wanted, batch_size, options }).await?
+            }
             Self::Avro => avro::File::open(store, file, options.avro_schema)
                 .await?
                 .batches(batch_size, options.calendar),

@@ -18,6 +18,12 @@ impl Rows {
         Ok(self.output(&[])?)
     }
 
+    /// The output in the order that the query asks for. Without one, nothing is spent on a repeatable order.
+    pub fn plan_as_asked(mut self) -> std::result::Result<LogicalPlan, Condition> {
+        self.sort()?;
+        self.unordered_plan()
+    }
+
     /// As a leaf that a tree may have many times, like a view.
     pub fn as_table(&self) -> Relation {
         Node::Resolved(Opaque::new(Embedded { rows: self.clone(), keeps_ids: false })).into()

@@ -2,11 +2,8 @@
 
 use crate::constants::{converted, text_of};
 use crate::context::StatementContext;
-use datafusion::logical_expr::Expr;
-use firesteel_spark_functions as functions;
-use firesteel_spark_functions::Session;
 use firesteel_spark_plans::Evaluation;
-use firesteel_spark_sql::{parse_expression, parse_expression_with};
+use firesteel_spark_sql::parse_expression_with;
 use firesteel_spark_tree::{CastMode, Condition, DataType, Expression, Field, Literal};
 
 impl StatementContext<'_> {
@@ -49,22 +46,4 @@ impl StatementContext<'_> {
         }
         Ok(text.is_some())
     }
-}
-
-/// A column's default for another dialect, which has no resolver of ours: a literal, or else an expression that fails.
-pub fn literal_default(field: &Field) -> Option<Expr> {
-    let (sql, session) = (field.default_sql()?, Session::default());
-    let value = match parse_expression(&sql) {
-        Ok(Expression::Literal(value)) => functions::literal(&value),
-        _ => {
-            let message = format!(
-                "only Spark's dialect evaluates the default of the column {}; give it a value",
-                field.name
-            );
-            functions::literal(&Literal::String(message))
-                .and_then(|text| functions::scalar("raise_error", vec![text], &session))
-        }
-    };
-    let to = field.data_type.clone().without_lengths();
-    Some(functions::cast(value.ok()?, &to, CastMode::Ansi, &session).ok()?.expr)
 }

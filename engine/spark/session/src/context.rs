@@ -8,6 +8,7 @@ use crate::engine::{Engine, EngineSession, Query};
 use crate::errors::{internal, of_engine};
 use crate::extensions::Extensions;
 use crate::features::warn_of_settings;
+use crate::measured::MeasuredWrites;
 use crate::session::Session;
 use crate::session_cache::FrameCaches;
 use crate::settings::{Settings, WORKING_DIRECTORY};
@@ -24,8 +25,8 @@ use firesteel_spark_plans::Resolved;
 use firesteel_spark_python::{Environment, Language};
 use firesteel_spark_settings::{Direction, Guard};
 use firesteel_spark_tree::{Condition, DataType, Options, Relation, SqlConf};
-use futures::TryStreamExt;
 use futures::future::BoxFuture;
+use futures::{StreamExt, TryStreamExt};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -73,6 +74,8 @@ pub struct StatementContext<'a> {
     pub extensions: Arc<Extensions>,
     /// There while a batch of a streaming query is resolved.
     pub batch: Option<&'a dyn MicroBatch>,
+    /// There under `EXPLAIN ANALYZE INSERT`.
+    pub(crate) measured_writes: Option<Arc<MeasuredWrites>>,
     /// There in the thread of a streaming query.
     pub stream_events: Option<std::sync::mpsc::Sender<String>>,
 }
@@ -105,6 +108,7 @@ impl<'a> StatementContext<'a> {
             locals: Locals::default(),
             extensions: Arc::default(),
             batch: None,
+            measured_writes: None,
             stream_events: None,
         }
     }
@@ -209,11 +213,19 @@ impl<'a> StatementContext<'a> {
         &self,
         query: Query,
     ) -> Result<impl Iterator<Item = Result<RecordBatch, Condition>>, Condition> {
-        self.check_runnable()?;
-        self.note_variations(&query.plan)?;
-        let mut batches = self
-            .wait(self.engine.run(query, &self.label, &self.source_line))?
-            .map_err(|error| of_engine(&error))?;
+        let mut batches = match &self.measured_writes {
+            // Nobody reads the one row of a write.
+            Some(writes) if matches!(query.plan, LogicalPlan::Dml(_)) => {
+                writes.add(self, query)?;
+                futures::stream::empty().boxed()
+            }
+            _ => {
+                self.check_runnable()?;
+                self.note_variations(&query.plan)?;
+                let started = self.wait(self.engine.run(query, &self.label, &self.source_line))?;
+                started.map_err(|error| of_engine(&error))?.boxed()
+            }
+        };
         Ok(std::iter::from_fn(move || {
             self.wait(batches.try_next())
                 .and_then(|batch| batch.map_err(|error| of_engine(&error)))

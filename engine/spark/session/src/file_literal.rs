@@ -2,11 +2,15 @@
 
 use crate::StatementContext;
 use crate::errors::of_engine;
+use firesteel_common::nearest;
+use firesteel_sources::files::lake::LakeTable;
+use firesteel_spark_files::place::{self, Address};
 use firesteel_spark_files::{files_of, literal};
 use firesteel_spark_sql::FILE_LITERAL;
 use firesteel_spark_tree::{Condition, Node, Options};
+use std::path::Path;
 
-/// The read of a file literal, in the format of its option, of its extension, or of the files below it.
+/// The read of a file literal, in the format of its option, of its extension, of its lake table, or of the files below it.
 pub(crate) fn with_format(
     cx: &StatementContext<'_>,
     options: &Options,
@@ -22,10 +26,33 @@ pub(crate) fn with_format(
     options.remove(FILE_LITERAL);
     let format = match options.remove("format").or_else(|| literal::format_of(path).map(str::to_owned)) {
         Some(format) => format,
+        None if let Some(table) = lake_table(cx, path)? => table.format_name(),
         None => literal::common_format(path, &files_below(cx, &options, paths)?)?.to_owned(),
     };
     let options = literal::marked(&format, options);
     Ok(Node::Read { format: Some(format), schema: None, options, paths: paths.to_vec() })
+}
+
+/// For a path on a disk that does not exist, names the file that was probably meant.
+pub(crate) fn with_similar_name(mut fault: Condition) -> Condition {
+    let similar = || {
+        let path = Path::new(fault.parameters.get("path")?.strip_prefix("file:")?);
+        let entries = path.parent()?.read_dir().ok()?.flatten();
+        nearest(path.file_name()?.to_str()?, entries.filter_map(|entry| entry.file_name().into_string().ok()))
+    };
+    if fault.name == "PATH_NOT_FOUND"
+        && let Some(name) = similar()
+    {
+        fault.message += &format!("; there is {name} beside it");
+    }
+    fault
+}
+
+fn lake_table(cx: &StatementContext<'_>, path: &str) -> Result<Option<LakeTable>, Condition> {
+    let address = Address::parse(&cx.absolute(path))?;
+    let Ok(directory) = address.path() else { return Ok(None) };
+    let store = place::store(&cx.engine.context().state(), &address.store)?;
+    cx.wait(LakeTable::at(store.as_ref(), &directory))
 }
 
 /// Lists them as a read does, so that the same rights are checked.

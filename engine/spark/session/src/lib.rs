@@ -1,4 +1,4 @@
-//! Sessions of Spark's dialect: names, catalogs and statements. Formats come in through [`connector`].
+//! Spark's sessions: names, catalogs and statements. Formats come in through [`connector`].
 
 mod analysis;
 pub mod artifacts;
@@ -14,7 +14,6 @@ pub mod constants;
 mod context;
 pub mod directory;
 mod dynamic;
-mod embedded;
 mod engine;
 pub mod errors;
 pub mod extensions;
@@ -24,6 +23,7 @@ pub mod graph;
 mod hive_tables;
 mod in_driver;
 pub mod inserts;
+mod measured;
 pub mod ml;
 pub mod object_commands;
 mod open_lineage;
@@ -38,6 +38,7 @@ pub mod settings;
 pub mod shadow;
 mod statements;
 mod stream_status;
+mod table_listing;
 pub mod tables;
 mod temporary_views;
 pub mod transaction;
@@ -46,10 +47,7 @@ pub mod write_target;
 mod writes;
 
 pub use artifacts::Artifact;
-pub use catalog::columns as stored_columns;
-pub use column_defaults::literal_default;
 pub use context::{StatementContext, now_ms};
-pub use embedded::plan_table;
 pub use engine::{Cache, Engine, EngineSession, Explained, Query, StreamFunction};
 pub use firesteel_operators::UpdateOwner;
 pub use in_driver::InDriver;
@@ -57,4 +55,4 @@ pub use script::{Batches, ScriptFault, ScriptSession};
 pub use session::{Registered, Session};
 pub use statements::{Output, target_name};
 pub use stream_status::{BatchStatus, PartitionLag, StreamEvent, StreamHistory, StreamStatus, StreamTotals};
-pub use tables::stored as stored_schema;
+pub use table_listing::TableColumns;

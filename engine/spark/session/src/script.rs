@@ -7,13 +7,18 @@ use crate::context::StatementContext;
 use crate::engine::Engine;
 use crate::errors::of_engine;
 use crate::session::Session;
+use crate::table_listing::{TableColumns, stored_tables};
 use crate::work::{Work, ask};
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
-use firesteel_spark_sql::{ScriptStatement, parse_script_with};
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder};
+use firesteel_spark_functions::{arrow_type, spark_type};
+use firesteel_spark_plans::Rows;
+use firesteel_spark_sql::{ScriptStatement, parse_script_with, parse_statement_with};
 use firesteel_spark_tree::{Condition, Field, Node, Statement};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 /// The rows of one result, as they are made.
 pub type Batches<'a> = &'a mut dyn Iterator<Item = Result<RecordBatch, Condition>>;
@@ -41,11 +46,14 @@ pub struct ScriptFault {
     pub condition: Condition,
 }
 
-/// The views and settings of a script, or of a shell's many.
+/// The views and settings of a script, or of a shell's many. A clone is the same session.
+#[derive(Clone)]
 pub struct ScriptSession {
     session: Arc<Session>,
     engine: Arc<dyn Engine>,
     settings: BTreeMap<String, String>,
+    /// See [`crate::EngineSession::for_operation`].
+    properties: String,
 }
 
 impl ScriptSession {
@@ -55,15 +63,22 @@ impl ScriptSession {
             session: Arc::new(Session::new(&user, ApplicationCatalog::new(connectors), &settings)),
             engine,
             settings,
+            properties: String::new(),
         }
     }
 
-    /// Runs the statements until one fails; `show` gets each result. Dropped, the script is cancelled.
+    /// The same session, whose statements have these local properties.
+    pub fn with_properties(&self, properties: String) -> Self {
+        Self { properties, ..self.clone() }
+    }
+
+    /// Runs the statements until one fails; `show` gets each result. Returns how long each statement took. Dropped, the
+    /// script is cancelled.
     pub async fn run(
         &self,
         text: String,
         mut show: impl FnMut(SchemaRef, Batches<'_>) -> Result<(), Condition> + Send + 'static,
-    ) -> Result<(), Box<ScriptFault>> {
+    ) -> Result<Vec<Duration>, Box<ScriptFault>> {
         let encode = move |outcome: Outcome<'_>| {
             let Outcome::Rows(result) = outcome else { return Ok(()) };
             let encoder = Encoder::new(&result.fields, result.time_zone);
@@ -79,7 +94,9 @@ impl ScriptSession {
         mut print: impl FnMut(&str) -> Result<(), Condition> + Send + 'static,
     ) -> Result<(), Box<ScriptFault>> {
         let session = Arc::clone(&self.session);
-        self.run_each(text, move |outcome| crate::cli_output::print(outcome, &session, &mut print)).await
+        self.run_each(text, move |outcome| crate::cli_output::print(outcome, &session, &mut print))
+            .await
+            .map(drop)
     }
 
     /// Fails if the statements have left a transaction with writes open.
@@ -89,11 +106,11 @@ impl ScriptSession {
     }
 
     /// Runs a task whose jobs are shown with this label. Dropped, it is cancelled.
-    pub async fn on_executors(
+    pub async fn on_executors<T: Send + 'static>(
         &self,
         label: String,
-        task: impl FnOnce(&StatementContext<'_>, &Arc<Session>) -> Result<(), Condition> + Send + 'static,
-    ) -> Result<(), Condition> {
+        task: impl FnOnce(&StatementContext<'_>, &Arc<Session>) -> Result<T, Condition> + Send + 'static,
+    ) -> Result<T, Condition> {
         let session = Arc::clone(&self.session);
         let engine = Arc::clone(&self.engine);
 
@@ -105,6 +122,67 @@ impl ScriptSession {
             )
         })
         .await
+    }
+
+    /// The plan of a query, whose columns have the names that the query gives them. A repeated name gets a number.
+    pub async fn plan(&self, text: String) -> Result<LogicalPlan, Condition> {
+        self.on_executors(text.clone(), move |cx, _| {
+            let (cx, statement) =
+                cx.prepare(parse_statement_with(&text, &cx.functions.conf.clone().into())?)?;
+            let Statement::Query(query) = statement else {
+                return Err(Condition::unsupported("the plan of a statement that is no query"));
+            };
+
+            let query = cx.resolve(&query).map_err(|condition| condition.located_in(&text))?;
+            let mut names = Vec::from_iter(query.fields().into_iter().map(|field| field.name));
+            for at in 0..names.len() {
+                if names[..at].contains(&names[at]) {
+                    let mut numbered = (1..).map(|number| format!("{}_{number}", names[at]));
+                    names[at] = numbered.find(|name| !names.contains(name)).unwrap_or_default();
+                }
+            }
+
+            let plan = query.rows.plan_as_asked()?;
+            let columns = plan.schema().columns().into_iter().zip(names);
+            let named = Vec::from_iter(columns.map(|(column, name)| Expr::Column(column).alias(name)));
+            LogicalPlanBuilder::from(plan)
+                .project(named)
+                .and_then(LogicalPlanBuilder::build)
+                .map_err(|error| of_engine(&error))
+        })
+        .await
+    }
+
+    /// Makes the rows of a plan a temporary view, which replaces one of the same name.
+    pub async fn create_view(&self, name: String, plan: LogicalPlan) -> Result<(), Condition> {
+        self.on_executors(name.clone(), move |cx, _| {
+            let (mut fields, mut columns) = (Vec::new(), Vec::new());
+            for (column, field) in plan.schema().columns().into_iter().zip(plan.schema().fields()) {
+                let data_type = spark_type(field.data_type())?;
+                let column = Expr::Column(column).cast_to(&arrow_type(&data_type), plan.schema());
+                columns.push(column.map_err(|error| of_engine(&error))?);
+                fields.push(Field::new(field.name(), data_type, field.is_nullable()));
+            }
+
+            let plan = LogicalPlanBuilder::from(plan).project(columns).and_then(LogicalPlanBuilder::build);
+            let rows = Rows::of(plan.map_err(|error| of_engine(&error))?, &fields)?;
+            cx.register_view(&name, cx.bind(rows.as_table())?, false, true)
+        })
+        .await
+    }
+
+    /// The session's temporary views.
+    pub fn temporary_views(&self) -> Vec<TableColumns> {
+        self.session.views().iter().map(|view| (view.name.clone(), view.schema.clone())).collect()
+    }
+
+    /// The warehouse's tables and views. A copy of the session lists them, so that a later `SET` can still choose another.
+    pub async fn stored_tables(&self) -> Vec<TableColumns> {
+        let session = self.session.fork();
+        let Some(engine) = session.in_driver(self.engine.as_ref()) else { return Vec::new() };
+        let listed =
+            ask(move |work| stored_tables(&StatementContext::new(&session, engine, work, String::new())));
+        listed.await.unwrap_or_default()
     }
 
     /// Runs a task that needs no executor.
@@ -124,27 +202,44 @@ impl ScriptSession {
         &self,
         text: String,
         mut show: impl FnMut(Outcome<'_>) -> Result<(), Condition> + Send + 'static,
-    ) -> Result<(), Box<ScriptFault>> {
-        let (session, engine, settings) =
-            (Arc::clone(&self.session), Arc::clone(&self.engine), self.settings.clone());
+    ) -> Result<Vec<Duration>, Box<ScriptFault>> {
+        let script = self.clone();
         let ran = ask(move |work| {
-            for statement in parse_script_with(&text, settings)? {
-                let (line, text) = (Some(statement.line), statement.text.clone());
-                if let Err(condition) = run(statement, &session, engine.as_ref(), work, &mut show) {
-                    return Ok(Some(ScriptFault { line, condition: condition.located_in(&text) }));
-                }
+            let statements = parse_script_with(&text, script.settings.clone())?;
+            if let Err(fault) = check_engine_settings(&statements, &script.session) {
+                return Ok(Err(fault));
             }
-            Ok(None)
+
+            let mut durations = Vec::new();
+            for statement in statements {
+                let (line, text, started) = (Some(statement.line), statement.text.clone(), Instant::now());
+                if let Err(condition) = run(statement, &script, work, &mut show) {
+                    return Ok(Err(Box::new(ScriptFault { line, condition: condition.located_in(&text) })));
+                }
+                durations.push(started.elapsed());
+            }
+            Ok(Ok(durations))
         });
-        let fault = ran.await.unwrap_or_else(|condition| Some(ScriptFault { line: None, condition }));
-        fault.map_or(Ok(()), |fault| Err(Box::new(fault)))
+        ran.await.unwrap_or_else(|condition| Err(Box::new(ScriptFault { line: None, condition })))
     }
+}
+
+/// A mistyped setting fails the script at once, not after the statements before it, which may take long.
+fn check_engine_settings(statements: &[ScriptStatement], session: &Session) -> Result<(), Box<ScriptFault>> {
+    for ScriptStatement { statement, line, .. } in statements {
+        if let Statement::Set { key: Some(key), value: Some(value) } = statement
+            && ["firesteel.", "datafusion.", "distributed."].iter().any(|prefix| key.starts_with(prefix))
+        {
+            let checked = session.fork().set(key, value);
+            checked.map_err(|condition| Box::new(ScriptFault { line: Some(*line), condition }))?;
+        }
+    }
+    Ok(())
 }
 
 fn run(
     ScriptStatement { statement, text, .. }: ScriptStatement,
-    session: &Session,
-    engine: &dyn Engine,
+    ScriptSession { session, engine, properties, .. }: &ScriptSession,
     work: &Work,
     show: &mut impl FnMut(Outcome<'_>) -> Result<(), Condition>,
 ) -> Result<(), Condition> {
@@ -153,9 +248,10 @@ fn run(
         session.set(key, value)?;
         return show(Outcome::Set { key, value });
     }
-    let engine = work.wait(session.engine(engine))?.map_err(|error| of_engine(&error))?;
-    let (cx, statement) = StatementContext::new(session, Arc::clone(engine).for_operation(""), work, text)
-        .prepare(statement)?;
+    let engine = work.wait(session.engine(engine.as_ref()))?.map_err(|error| of_engine(&error))?;
+    let (cx, statement) =
+        StatementContext::new(session, Arc::clone(engine).for_operation(properties), work, text)
+            .prepare(statement)?;
     let is_query =
         matches!(&statement, Statement::Query(query) if !matches!(query.node, Node::Catalog { .. }));
     let (fields, mut batches): (_, Box<dyn Iterator<Item = _>>) = match statement {

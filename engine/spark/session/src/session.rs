@@ -90,11 +90,6 @@ impl Session {
         }
     }
 
-    /// With these, whatever its settings would choose.
-    pub fn with_catalogs(self, catalogs: Catalogs) -> Self {
-        Self { catalogs: Arc::new(catalogs.into()), ..self }
-    }
-
     /// Another session that begins with this one's settings, views and files.
     pub fn fork(&self) -> Self {
         let state = self.state().clone();

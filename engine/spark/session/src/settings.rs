@@ -207,6 +207,12 @@ fn check(key: &str, value: &str) -> Result<(), Condition> {
         return Err(Condition::new("INVALID_CONF_VALUE.REQUIREMENT", "22022", refusal.to_string()));
     }
     if key.starts_with(DATAFUSION)
+        && let Err(refusal) =
+            firesteel_common::settings::check(&Property::of(key, value.trim_matches('\'')), false)
+    {
+        return Err(Condition::new("INVALID_CONF_VALUE.REQUIREMENT", "22022", refusal.to_string()));
+    }
+    if key.starts_with(DATAFUSION)
         && let Err(refusal) = ConfigOptions::new().set(key, value.trim_matches('\''))
     {
         let message = format!("{key}={value}: {}", refusal.message());

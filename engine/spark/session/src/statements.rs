@@ -3,6 +3,7 @@
 use crate::catalog::{Answer, run_command};
 use crate::context::StatementContext;
 use crate::errors::of_engine;
+use crate::measured::{measure, measure_insert};
 use crate::open_lineage;
 use crate::writes::InsertKind;
 use arrow::array::RecordBatch;
@@ -147,6 +148,14 @@ impl StatementContext<'_> {
                 Statement::Query(query) if !matches!(&query.node, Node::Catalog { command, .. } if !command.is_show_or_describe()) => {
                     done.text("plan", [self.explain(&query, &mode)?])
                 }
+                insert @ (Statement::Write(_)
+                | Statement::InsertInto(_)
+                | Statement::OverwriteWhere(..)
+                | Statement::OverwritePartitions(_))
+                    if let Some(detail) = mode.strip_prefix("analyze") =>
+                {
+                    done.text("plan", [measure_insert(self, insert, !detail.is_empty())?])
+                }
                 _ => return Err(Condition::unsupported("EXPLAIN of a statement without rows")),
             },
         };
@@ -225,13 +234,7 @@ impl StatementContext<'_> {
     pub fn explain(&self, query: &Relation, mode: &str) -> Result<String, Condition> {
         let query = self.resolve(query)?;
         if let Some(detail) = mode.strip_prefix("analyze") {
-            let query = self.query(query.plan()?);
-            self.check_runnable()?;
-            self.note_variations(&query.plan)?;
-            let by_task = !detail.is_empty();
-            return self
-                .wait(self.engine.analyze(query, &self.label, by_task))?
-                .map_err(|error| of_engine(&error));
+            return measure(self, self.query(query.plan()?), !detail.is_empty());
         }
 
         let plans = self.wait(self.engine.explain(self.query(query.plan()?)))?;

@@ -157,8 +157,9 @@ impl Parser<'_> {
         }
         if self.token().kind == Kind::Text {
             let file = self.file_literal()?;
+            let name = name_of_file(&file).map(str::to_owned);
             let sampled = self.sampled(file)?;
-            return self.aliased(sampled, None);
+            return self.aliased(sampled, name.as_deref());
         }
         let name = self.identifier()?;
         if self.sees("(") {
@@ -348,4 +349,12 @@ fn integer(value: &Expression) -> Option<i64> {
         Expression::Literal(Literal::Long(value)) => Some(*value),
         _ => None,
     }
+}
+
+/// `sales` for `'data/sales.csv.gz'` and `'data/sales/'`. A pattern has none, nor has an address with a query.
+fn name_of_file(file: &Relation) -> Option<&str> {
+    let Node::Read { paths, .. } = &file.node else { return None };
+    let path = paths.first().filter(|path| !path.contains('?'))?;
+    let name = path.trim_end_matches('/').rsplit('/').next()?.split('.').next()?;
+    Some(name).filter(|name| !name.is_empty() && !name.contains(['*', '[', '{', '@']))
 }

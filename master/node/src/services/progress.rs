@@ -28,7 +28,7 @@ pub fn bound(progress: &mut Progress, now_ms: u64) {
     cached.truncate(TABLES_MAX);
     cached.iter_mut().for_each(|table| cut(COUNT_MAX, table.bytes.values_mut().chain([&mut table.rows])));
     if let Some(console) = console {
-        console.tables.truncate(TABLES_MAX);
+        console.stored_tables.truncate(TABLES_MAX);
     }
     for job in jobs {
         let JobProgress {

@@ -17,7 +17,6 @@ fn resolved(user: &str, own: &[(&str, &str)], conf: &Conf) -> Result<Application
     };
     let always = [
         (settings::DEPLOY_MODE.about.name, "cluster"),
-        (settings::DIALECT.about.name, "spark"),
         (settings::SUPERVISE.about.name, "false"),
         (settings::EXECUTOR_CORES.about.name, "1"),
         (settings::EXECUTORS.about.name, "1"),

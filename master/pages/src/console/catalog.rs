@@ -1,5 +1,5 @@
 //! The catalog browser: databases, tables, views, columns and sample rows. The master cannot read tables, so each visit runs a short
-//! script in Spark's dialect as the reader's application, as the console does.
+//! script as the reader's application, as the console does.
 
 use super::catalog_script::{Answers, Target};
 use super::{catalog_lake, results, workplace};
@@ -17,7 +17,7 @@ use firesteel_master_node::actions;
 use firesteel_master_node::cluster::Cluster;
 use firesteel_proto::convert;
 use firesteel_proto::v1::ResultPlace;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::sync::Arc;
 use std::time::Duration;
 use tonic::Status;
@@ -107,19 +107,19 @@ async fn start(
     Ok(id)
 }
 
-fn notice(view: &View, text: &Markup) -> Response {
+fn notice(view: &View, text: &Html) -> Response {
     let body = html! { h1 { "Catalog" } section.card { (text) } };
     view.page(Page::new("Catalog", Section::Catalog, Live::Never).part("message", &body))
 }
 
-fn metastore_advice() -> Markup {
+fn metastore_advice() -> Html {
     html! {
         "To see a Hive Metastore, run a script in the " a href="/sql" { "console" } " with the setting "
         code { "spark.hadoop.hive.metastore.uris" } "."
     }
 }
 
-fn no_warehouse() -> Markup {
+fn no_warehouse() -> Html {
     html! {
         p { "This cluster has no warehouse, so its applications share no tables. Start a master with one:" }
         (layout::command("start-master.sh --warehouse /data/warehouse"))
@@ -165,7 +165,7 @@ async fn render(view: &View, app: &Arc<Application>, target: &Target, live: Live
         .into_response()
 }
 
-fn tables(target: &Target, answers: &Answers<'_>) -> Markup {
+fn tables(target: &Target, answers: &Answers<'_>) -> Html {
     let Some(tables) = answers.tables() else { return html! {} };
     html! {
         section #tables {
@@ -188,7 +188,7 @@ fn tables(target: &Target, answers: &Answers<'_>) -> Markup {
     }
 }
 
-fn table(view: &View, target: &Target, answers: &Answers<'_>, places: &[&ResultPlace]) -> Markup {
+fn table(view: &View, target: &Target, answers: &Answers<'_>, places: &[&ResultPlace]) -> Html {
     let Some(description) = answers.description() else { return html! {} };
     let result = |at: usize| places.get(at).copied().zip(answers.rows(at));
     let tabs = catalog_lake::tabs(target, &description);
@@ -244,7 +244,7 @@ fn sync_of<'a>(view: &'a View, target: &Target) -> Option<&'a str> {
     all.find(|(table, _)| *table == name).map(|(_, sync)| sync.spec.name.as_str())
 }
 
-fn aside(view: &View, app: &Application, target: &Target, answers: &Answers<'_>) -> Markup {
+fn aside(view: &View, app: &Application, target: &Target, answers: &Answers<'_>) -> Html {
     let link = |to: Target, name: &str, is_here: bool| {
         html! { li { a.name href=(to.url(PATH)) aria-current=[is_here.then_some("true")] { (name) } } }
     };

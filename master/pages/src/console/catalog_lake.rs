@@ -6,7 +6,7 @@ use super::rows::Row;
 use crate::format::{bytes, count};
 use crate::layout::{cell, fact, head, number_cell};
 use firesteel_proto::v1::ResultPlace;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 const FORMATS: [&str; 3] = ["delta", "iceberg", "paimon"];
@@ -26,7 +26,7 @@ impl<'a> Record<'a> {
     }
 
     /// A map or a struct as `name = value`, each on a line.
-    fn entries(self, column: &str) -> Markup {
+    fn entries(self, column: &str) -> Html {
         let Ok(Value::Object(entries)) = serde_json::from_str(self.text(column)) else {
             return html! { (self.text(column)) };
         };
@@ -42,7 +42,7 @@ impl<'a> Record<'a> {
 }
 
 /// Nothing for a table of another format.
-pub fn tabs(target: &Target, description: &Description<'_>) -> Markup {
+pub fn tabs(target: &Target, description: &Description<'_>) -> Html {
     let is_lake = |(name, value): &(&str, &str)| {
         *name == "Provider" && FORMATS.iter().any(|format| value.eq_ignore_ascii_case(format))
     };
@@ -60,7 +60,7 @@ pub fn tabs(target: &Target, description: &Description<'_>) -> Markup {
 }
 
 /// `detail` is the result of `DESCRIBE DETAIL`, and `listed` that of the tab's own statement.
-pub fn content(tab: Tab, detail: (&ResultPlace, &[Row]), listed: (&ResultPlace, &[Row])) -> Markup {
+pub fn content(tab: Tab, detail: (&ResultPlace, &[Row]), listed: (&ResultPlace, &[Row])) -> Html {
     let Some(detail) = detail.1.first().map(|row| Record(detail.0, row)) else { return html! {} };
     let records: Vec<Record<'_>> = listed.1.iter().map(|row| Record(listed.0, row)).collect();
     let partition_by: Vec<String> = serde_json::from_str(detail.text("partitionColumns")).unwrap_or_default();
@@ -88,7 +88,7 @@ pub fn content(tab: Tab, detail: (&ResultPlace, &[Row]), listed: (&ResultPlace, 
     }
 }
 
-fn history(versions: &[Record<'_>]) -> Markup {
+fn history(versions: &[Record<'_>]) -> Html {
     html! { table {
         (head("Versions, the newest first", &["#Version", "Time", "User", "Operation", "Metrics"]))
         tbody { @for version in versions { tr {
@@ -101,7 +101,7 @@ fn history(versions: &[Record<'_>]) -> Markup {
     } }
 }
 
-fn files(files: &[Record<'_>], location: &str, is_partitioned: bool) -> Markup {
+fn files(files: &[Record<'_>], location: &str, is_partitioned: bool) -> Html {
     let columns: Vec<&str> = ["File", "Partition", "#Rows", "#Size"]
         .into_iter()
         .filter(|name| is_partitioned || *name != "Partition")
@@ -117,7 +117,7 @@ fn files(files: &[Record<'_>], location: &str, is_partitioned: bool) -> Markup {
     } }
 }
 
-fn partitions(partitions: &[Record<'_>]) -> Markup {
+fn partitions(partitions: &[Record<'_>]) -> Html {
     html! { table {
         (head("Partitions, the largest first", &["Partition", "#Files", "#Rows", "#Size"]))
         tbody { @for partition in partitions { tr {

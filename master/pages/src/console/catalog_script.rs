@@ -3,7 +3,7 @@
 use super::rows::Row;
 use firesteel_common::hadoop;
 use firesteel_common::settings::{self, Property};
-use firesteel_common::shell::CONSOLE_TABLES;
+use firesteel_common::shell::CONSOLE_MARK;
 use firesteel_common::submission::Submission;
 use firesteel_common::{ApplicationKind, ApplicationSpec, OutputFormat};
 use serde::Deserialize;
@@ -100,7 +100,7 @@ impl Target {
             });
             script += &format!("DESCRIBE TABLE EXTENDED {name};\n{rest};\n");
         }
-        script + CONSOLE_TABLES + "[]"
+        script + CONSOLE_MARK
     }
 
     /// `console` is the user's last script from the console: its queue and its settings of stores and of a metastore count here, too.
@@ -110,7 +110,6 @@ impl Target {
             (settings::DEPLOY_MODE.about.name, "cluster"),
             (settings::NAME.about.name, name.as_str()),
             (settings::EXECUTORS.about.name, "1"),
-            (settings::DIALECT.about.name, "spark"),
             ("spark.hadoop.user.name", user),
             // `${…}` in a name stays as it is.
             ("spark.sql.variable.substitute", "false"),

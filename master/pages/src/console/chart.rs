@@ -4,11 +4,11 @@ use super::rows::{Row, is_number, type_name};
 use crate::curve::{Curve, curve};
 use arrow::compute::kernels::cast_utils::string_to_timestamp_nanos;
 use firesteel_proto::v1::ColumnDescription;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const BARS_MAX: usize = 30;
 
-pub fn chart(columns: &[ColumnDescription], rows: &[Row]) -> Markup {
+pub fn chart(columns: &[ColumnDescription], rows: &[Row]) -> Html {
     let [by, amount] = columns else { return html! {} };
     let number = |text: &str| text.parse().ok().filter(|value: &f64| value.is_finite());
     let points: Vec<Point<'_>> = (rows.iter())
@@ -60,7 +60,7 @@ fn number_text(value: f64) -> String {
 /// A label, and a value as text and as a number.
 type Point<'a> = (&'a str, &'a str, f64);
 
-fn bars(title: &str, points: &[Point<'_>]) -> Markup {
+fn bars(title: &str, points: &[Point<'_>]) -> Html {
     let (least, most) =
         points.iter().fold((0.0, 0.0), |(least, most), (.., value)| (value.min(least), value.max(most)));
     let percent = |length: f64| format!("{:.2}", length / (most - least).max(f64::MIN_POSITIVE) * 100.0);

@@ -107,7 +107,7 @@ impl File {
             Format::Json => (Writer::Json { separator: "" }, "[".to_owned()),
             Format::Parquet if columns.len() > COLUMNS_MAX => {
                 return Err(format!(
-                    "it has more than {COLUMNS_MAX} columns\nhint: COPY (…) TO '…' writes any number"
+                    "it has more than {COLUMNS_MAX} columns\nhint: INSERT OVERWRITE DIRECTORY writes any number"
                 )
                 .into());
             }

@@ -1,20 +1,17 @@
 //! The console's form: what the reader has written, and the submission that comes of it.
 
 use crate::View;
-use firesteel_common::pyspark::names_spark_dialect;
 use firesteel_common::settings::{self, Property};
 use firesteel_common::shell::CONSOLE_SCRIPT;
 use firesteel_common::submission::Submission;
 use firesteel_common::text::BYTE_ORDER_MARK;
 use firesteel_common::{ApplicationKind, ApplicationSpec, Redaction, conf_lines, properties, property_line};
 use firesteel_proto::v1::SyncStatementsRequest;
-use maud::{Markup, html};
+use maud::{Html, html};
 use url::form_urlencoded;
 use uuid::Uuid;
 
 const EXAMPLE: &str = "SELECT region, sum(amount) FROM 'sales.csv' GROUP BY region";
-const SPARK_EXAMPLE: &str = "SELECT region, sum(amount) FROM parquet.`sales` GROUP BY region";
-const SPARK: &str = "spark";
 const SCRIPT_BYTES_MAX: usize = 1 << 20;
 /// As `submit` sends it.
 const HADOOP_USER: &str = "spark.hadoop.user.name";
@@ -26,7 +23,8 @@ pub struct Form {
     /// What relative paths start from.
     pub directory: String,
     pub script: String,
-    is_spark: bool,
+    /// The page sends none; one of release 0.6 that is still open does.
+    dialect: String,
     name: String,
     executors: String,
     cores: String,
@@ -48,7 +46,7 @@ impl Form {
             user,
             directory: String::new(),
             script: String::new(),
-            is_spark: false,
+            dialect: String::new(),
             name: String::new(),
             executors: ApplicationKind::Sql.executors().to_string(),
             cores: settings::EXECUTOR_CORES.about.default.into(),
@@ -79,7 +77,7 @@ impl Form {
                     form.user = value.trim().to_owned()
                 }
                 "directory" => form.directory = value,
-                "dialect" => form.is_spark = value == SPARK,
+                "dialect" => form.dialect = value,
                 "name" => form.name = value,
                 "executors" => form.executors = value,
                 "cores" => form.cores = value,
@@ -114,9 +112,7 @@ impl Form {
             layers: vec![lines.properties, self.fields(), self.settings()?],
         };
         let mut spec = submission.resolve().map_err(|error| error.to_string())?.spec;
-        if settings::DIALECT.read(&spec.conf) == Ok(settings::Dialect::Spark) {
-            spec.conf.entry(HADOOP_USER.to_owned()).or_insert_with(|| self.user.clone());
-        }
+        spec.conf.entry(HADOOP_USER.to_owned()).or_insert_with(|| self.user.clone());
         Ok((script, spec))
     }
 
@@ -133,16 +129,6 @@ impl Form {
         }))
     }
 
-    /// For somebody who has run nothing here. A posted form without a dialect still means Firesteel's, as programs expect.
-    pub fn start_in(&mut self, directory: String) {
-        self.directory = directory;
-        self.is_spark = true;
-    }
-
-    pub fn suggest_spark(&mut self, script: String) {
-        (self.script, self.is_spark) = (script, true);
-    }
-
     /// Goes on with an earlier run's settings, but for secrets.
     pub fn take_settings(&mut self, spec: &ApplicationSpec) {
         (self.executors, self.cores) = (spec.executor_target().to_string(), spec.executor.cores.to_string());
@@ -152,7 +138,6 @@ impl Form {
         };
         let mut conf = spec.conf.clone();
         self.directory = conf.remove(settings::WORKING_DIRECTORY.about.name).unwrap_or_default();
-        self.is_spark = is_spark(spec);
         conf.remove(settings::DIALECT.about.name);
         conf.remove(HADOOP_USER);
         let redaction = Redaction::of(&spec.conf);
@@ -160,15 +145,14 @@ impl Form {
         self.settings = conf.iter().map(|(key, value)| property_line(key, value) + "\n").collect();
     }
 
-    pub fn editor(&self, view: &View) -> Markup {
+    pub fn editor(&self, view: &View) -> Html {
         let rows = (self.script.lines().count() + 1).clamp(6, 24);
-        let example = if self.is_spark { SPARK_EXAMPLE } else { EXAMPLE };
         html! {
             form.console method="post" action="/sql" {
                 label.hidden for="script" { "Statements, separated by semicolons" }
                 div.editor {
                     // Browsers drop a first line break.
-                    textarea #script name="script" rows=(rows) placeholder=(example) spellcheck="false" autocomplete="off" autocapitalize="off"
+                    textarea #script name="script" rows=(rows) placeholder=(EXAMPLE) spellcheck="false" autocomplete="off" autocapitalize="off"
                         required autofocus { "\n" (self.script) }
                     div #completions {}
                 }
@@ -176,10 +160,6 @@ impl Form {
                     button.button.primary type="submit" name="act" value="run" aria-keyshortcuts="Control+Enter" { "Run" }
                     button.button type="submit" name="act" value="explain" { "Explain" }
                     span.quiet.keys { kbd { "Ctrl" } " " kbd { "Enter" } " runs, " kbd { "Tab" } " completes" }
-                    label.dialect { "Dialect " select name="dialect" {
-                        option value=(SPARK) selected[self.is_spark] { "Spark" }
-                        option value="firesteel" selected[!self.is_spark] { "Firesteel" }
-                    } }
                     label.directory { "Directory " input name="directory" value=(self.directory) placeholder="on the workers: /data"; }
                 }
                 details open[!self.settings.is_empty() || view.posted] {
@@ -202,10 +182,8 @@ impl Form {
 
     /// The settings that have fields of their own.
     fn fields(&self) -> Vec<Property> {
-        // The default is left unsaid, so that a line of the settings may still name the dialect.
-        let dialect = if self.is_spark || names_spark_dialect(&self.script) { SPARK } else { "" };
         let said = [
-            (settings::DIALECT.about.name, dialect, "Dialect"),
+            (settings::DIALECT.about.name, self.dialect.as_str(), "Dialect"),
             (settings::DEPLOY_MODE.about.name, "cluster", ""),
             (settings::NAME.about.name, self.name.trim(), "Name"),
             (settings::WORKING_DIRECTORY.about.name, self.directory.trim(), "Directory"),
@@ -232,10 +210,6 @@ impl Form {
     }
 }
 
-pub fn is_spark(spec: &ApplicationSpec) -> bool {
-    settings::DIALECT.read(&spec.conf) == Ok(settings::Dialect::Spark)
-}
-
 /// Only one statement: `EXPLAIN` in front of several would run all but the first.
 fn explained(script: &str) -> Result<String, String> {
     let statement = script.trim().trim_end_matches(';').trim_end();
@@ -256,7 +230,7 @@ mod tests {
             user: "ana".into(),
             directory: String::new(),
             script: "SELECT 1".into(),
-            is_spark: false,
+            dialect: String::new(),
             name: String::new(),
             executors: "2".into(),
             cores: "1".into(),

@@ -1,5 +1,5 @@
 //! The SQL console: editor, progress and results on one page. Each script goes the way of any other submission; its driver tells where
-//! the results are in its output, and which tables the user has afterwards.
+//! the results are in its output, and which tables the warehouse has.
 
 pub mod catalog;
 mod catalog_lake;
@@ -24,7 +24,7 @@ use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use catalog_script::Target;
-use firesteel_common::shell::CONSOLE_TABLES;
+use firesteel_common::shell::CONSOLE_MARK;
 use firesteel_common::{ApplicationState, OutputFormat, split_hint};
 use firesteel_master_core::Application;
 use firesteel_master_node::access::Access;
@@ -32,12 +32,12 @@ use firesteel_master_node::{actions, syncs};
 use firesteel_proto::progress::statement_number;
 use firesteel_proto::v1::{Progress, SyncAnswer, TaskState};
 use form::Form;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::{Code, Status};
 
 const STATEMENTS_SHOWN: usize = 20;
-/// How each dialect begins the excerpt of a script in a message.
-const EXCERPTS: [&str; 2] = ["\n  | ", "\n\n== SQL ==\n"];
+/// How the excerpt of a script begins in a message.
+const EXCERPT: &str = "\n\n== SQL ==\n";
 const ROWS_SUGGESTED: usize = 100;
 
 /// With a table in its address, the editor begins with a query of that.
@@ -47,10 +47,10 @@ pub async fn page(view: View, headers: HeaderMap, Query(target): Query<Target>) 
     let mut form = Form::empty(&view, workplace::user(&view, &headers));
     match workplace::runs(&view, &form.user).first() {
         Some(last) => form.take_settings(&last.spec),
-        None => form.start_in(workplace::last_directory(&view, &form.user)),
+        None => form.directory = workplace::last_directory(&view, &form.user),
     }
     if let Some(query) = target.first_rows(ROWS_SUGGESTED) {
-        form.suggest_spark(query);
+        form.script = query;
     }
     Ok(form_page(&view, &form, &[], None).await)
 }
@@ -88,13 +88,7 @@ pub async fn submit(view: View, headers: HeaderMap, body: Bytes) -> Answer {
     let submitting = async {
         let (mut script, mut spec) = form.submission().map_err(Status::invalid_argument)?;
         if spec.output == OutputFormat::Json {
-            // A form that is sent twice has to come to the same script.
-            let before =
-                view.published.state.application_of_key(&form.key).map_or(u64::MAX, |app| app.sequence);
-            script += &format!(
-                "{CONSOLE_TABLES}{}",
-                serde_json::json!(workplace::tables(&view, &form.user, before).await)
-            );
+            script += CONSOLE_MARK;
         }
         spec.artifact = actions::store(cluster, script.as_bytes()).await?;
         actions::submit(cluster, &view.by.clone().called(&form.user), spec, form.key.clone(), form.ticket)
@@ -152,7 +146,7 @@ pub async fn result_page(
 }
 
 /// Why it waits, how far it is, how it ended.
-fn course(view: &View, app: &Application, progress: &Progress) -> Markup {
+fn course(view: &View, app: &Application, progress: &Progress) -> Html {
     let is_over = app.state.is_final();
     let begun: Vec<_> = progress.jobs.iter().filter(|job| job.started_ms > 0).collect();
     html! {
@@ -165,7 +159,7 @@ fn course(view: &View, app: &Application, progress: &Progress) -> Markup {
                 @if job.state() == TaskState::Succeeded {
                     span.quiet { @if job.rows > 0 { (plural(job.rows, "row")) " in " } (duration(job.ended_ms.saturating_sub(job.started_ms))) }
                 }
-                @if job.state() == TaskState::Running && !is_over { div { (job_progress(job, view.now_ms, true)) } }
+                @if job.state() == TaskState::Running && !is_over { div { (job_progress(job, true)) } }
             } } }
         }
         @if !is_over && view.may(Access::Operate) {
@@ -174,7 +168,7 @@ fn course(view: &View, app: &Application, progress: &Progress) -> Markup {
     }
 }
 
-fn why_and_ending(view: &View, app: &Application, progress: &Progress) -> Markup {
+fn why_and_ending(view: &View, app: &Application, progress: &Progress) -> Html {
     let is_over = app.state.is_final();
     html! {
         @if let Some(why) = view.why().explain(&app.id).filter(|_| !is_over) { section.card.why-panel { h2 { "Why it waits" } p { (why.text) } } }
@@ -184,7 +178,7 @@ fn why_and_ending(view: &View, app: &Application, progress: &Progress) -> Markup
 }
 
 /// The message, and the script's line with the word marked at which it went wrong.
-fn ending(app: &Application, progress: &Progress) -> Markup {
+fn ending(app: &Application, progress: &Progress) -> Html {
     let (message, hint) = split_hint(&app.message);
     let place = progress.console.as_ref().and_then(|run| {
         let line = run.script.lines().nth((run.error_line as usize).checked_sub(1)?)?;
@@ -200,7 +194,7 @@ fn ending(app: &Application, progress: &Progress) -> Markup {
         section.card.final.bad[app.state == ApplicationState::Failed] #ending role="alert" {
             @if let Some((line, before, word, after)) = place {
                 // The terminal's excerpt would say the same again.
-                pre { (EXCERPTS.iter().fold(message, |text, excerpt| text.split(excerpt).next().unwrap_or(text))) }
+                pre { (message.split(EXCERPT).next().unwrap_or(message)) }
                 pre.sql #mistake data-line=(line) tabindex="0" { span { (before) } mark { (word) } (after) }
             } @else { pre { (message) } }
             @if !hint.is_empty() { p { strong { "Hint: " } (hint) } }

@@ -9,7 +9,7 @@ use crate::{View, logs};
 use firesteel_master_core::Application;
 use firesteel_proto::progress::statement_number;
 use firesteel_proto::v1::{ColumnDescription, Progress, ResultPlace};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use std::sync::Arc;
 use tonic::Status;
@@ -31,7 +31,7 @@ pub struct Shown {
     page: usize,
 }
 
-pub async fn section(view: &View, app: &Arc<Application>, progress: &Progress, shown: &Shown) -> Markup {
+pub async fn section(view: &View, app: &Arc<Application>, progress: &Progress, shown: &Shown) -> Html {
     // Other applications have written what their submitters asked for.
     let Some(run) = &progress.console else {
         return html! { section { h2 { "Result" } (logs::result(view, app).await) } };
@@ -41,8 +41,6 @@ pub async fn section(view: &View, app: &Arc<Application>, progress: &Progress, s
     let number = statement_number(result.job);
     let here = format!("/sql/{}?statement={number}", app.id);
     let rows = read(view, app, result).await;
-    // Spark's dialect numbers its results, not its statements.
-    let label = if super::form::is_spark(&app.spec) { "result" } else { "statement" };
     html! {
         section #results tabindex="-1" {
             div.title {
@@ -52,7 +50,7 @@ pub async fn section(view: &View, app: &Arc<Application>, progress: &Progress, s
                 } } }
             }
             @if run.results.len() > 1 { nav.tabs aria-label="Results" { @for other in run.results.iter().map(|other| statement_number(other.job)) {
-                a href=(format!("/sql/{}?statement={other}#results", app.id)) aria-current=[(other == number).then_some("true")] { (label) " " (other) }
+                a href=(format!("/sql/{}?statement={other}#results", app.id)) aria-current=[(other == number).then_some("true")] { "result " (other) }
             } } }
             @match rows {
                 Ok(rows) => (table(result, rows, &here, shown)),
@@ -74,7 +72,7 @@ pub async fn read(view: &View, app: &Arc<Application>, result: &ResultPlace) -> 
     rows.map_err(|error| Status::data_loss(format!("the result is damaged: {error}")))
 }
 
-fn table(result: &ResultPlace, mut rows: Vec<Row>, here: &str, shown: &Shown) -> Markup {
+fn table(result: &ResultPlace, mut rows: Vec<Row>, here: &str, shown: &Shown) -> Html {
     let columns = &result.columns;
     let sort = shown.sort.filter(|at| *at < columns.len());
     if let Some(at) = sort {
@@ -105,7 +103,7 @@ fn table(result: &ResultPlace, mut rows: Vec<Row>, here: &str, shown: &Shown) ->
 }
 
 /// A few rows, in their order.
-pub fn plain_table(columns: &[ColumnDescription], rows: &[Row]) -> Markup {
+pub fn plain_table(columns: &[ColumnDescription], rows: &[Row]) -> Html {
     html! {
         div.sheet tabindex="0" role="group" aria-label="Rows, scrolls" { table #result {
             caption.hidden { "Rows" }
@@ -115,7 +113,7 @@ pub fn plain_table(columns: &[ColumnDescription], rows: &[Row]) -> Markup {
     }
 }
 
-fn body(columns: &[ColumnDescription], rows: &[Row]) -> Markup {
+fn body(columns: &[ColumnDescription], rows: &[Row]) -> Html {
     html! {
         tbody { @for row in rows { tr { @for (value, column) in row.iter().zip(columns) {
             td.number[is_number(column)] { @match value {

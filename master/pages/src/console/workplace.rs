@@ -6,11 +6,11 @@ use crate::layout::application_state;
 use axum::http::{HeaderMap, header};
 use firesteel_common::redacted;
 use firesteel_common::settings::WORKING_DIRECTORY;
-use firesteel_common::shell::{CONSOLE_SCRIPT, CONSOLE_TABLES};
+use firesteel_common::shell::{CONSOLE_SCRIPT, typed_in_console};
 use firesteel_master_core::Application;
 use firesteel_master_node::privacy;
 use firesteel_proto::v1::{Progress, TableDescription};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, LazyLock};
 use url::form_urlencoded;
@@ -86,19 +86,6 @@ pub async fn told(view: &View, app: &Application) -> Option<Arc<Progress>> {
     Some(privacy::progress(app, progress?))
 }
 
-/// The tables that the newest script before this place in the order of submissions has left.
-pub async fn tables(view: &View, user: &str, before: u64) -> Vec<TableDescription> {
-    for app in runs(view, user) {
-        if app.sequence < before
-            && let Some(progress) = told(view, app).await
-            && let Some(run) = &progress.console
-        {
-            return run.tables.clone();
-        }
-    }
-    Vec::new()
-}
-
 /// The warehouse's, as the user's last successful script or visit to the catalog has seen them.
 async fn stored_tables(view: &View, user: &str) -> Option<Vec<TableDescription>> {
     let has_listed = |app: &&Arc<Application>| {
@@ -110,9 +97,9 @@ async fn stored_tables(view: &View, user: &str) -> Option<Vec<TableDescription>>
     Some(told(view, last).await?.console.as_ref()?.stored_tables.clone())
 }
 
-fn with_columns(table: &TableDescription, is_open: bool) -> Markup {
+fn with_columns(table: &TableDescription) -> Html {
     html! {
-        details open[is_open] {
+        details {
             summary { code { (table.name) } }
             dl.columns { @for column in table.columns.iter().take(COLUMNS_SHOWN) {
                 div { dt { code { (column.name) } } dd { (super::rows::type_name(&column.data_type)) } }
@@ -129,23 +116,16 @@ pub async fn script(view: &View, app: &Application, reader: &str, progress: &Pro
     if let Some(cluster) = view.cluster.as_ref().filter(|_| app.spec.user == reader)
         && let Ok(text) = tokio::fs::read_to_string(cluster.artifacts().path(&app.spec.artifact)).await
     {
-        return redacted(text.rsplit_once(CONSOLE_TABLES).map_or(&text, |(typed, _)| typed)).into_owned();
+        return redacted(typed_in_console(&text).unwrap_or(&text)).into_owned();
     }
     progress.jobs.iter().map(|job| format!("{};\n", job.statement)).collect()
 }
 
-pub async fn aside(view: &View, user: &str, current: Option<&Application>) -> Markup {
-    let (mut tables, runs, mut history) = (tables(view, user, u64::MAX).await, runs(view, user), Vec::new());
-    tables.sort_by(|a, b| a.name.cmp(&b.name));
+pub async fn aside(view: &View, user: &str, current: Option<&Application>) -> Html {
+    let (runs, mut history) = (runs(view, user), Vec::new());
     for app in &runs[..runs.len().min(HISTORY_SHOWN)] {
         let progress = told(view, app).await.unwrap_or_default();
-        let last = progress
-            .jobs
-            .last()
-            // Spark's dialect has no job for a statement that needs no executor.
-            .filter(|_| !super::form::is_spark(&app.spec))
-            .map(|job| &job.description)
-            .or(progress.console.as_ref().map(|run| &run.script));
+        let last = progress.console.as_ref().map(|run| &run.script);
         let text =
             last.filter(|text| !text.is_empty() && app.spec.name == CONSOLE_SCRIPT).unwrap_or(&app.spec.name);
         history.push((app, text.chars().take(120).collect::<String>()));
@@ -155,14 +135,12 @@ pub async fn aside(view: &View, user: &str, current: Option<&Application>) -> Ma
     html! {
         section.card #tables {
             h2 { "Tables" }
-            @if tables.is_empty() && stored.as_ref().is_none_or(Vec::is_empty) {
+            @if stored.as_ref().is_none_or(Vec::is_empty) {
                 p.note {
-                    "Files need no declaration: " code { "FROM parquet.`sales`" } " in Spark's dialect, and " code { "FROM 'sales.csv'" }
-                    " in Firesteel's. Tables and views that you create appear here."
+                    "Files need no declaration: " code { "FROM 'sales.csv'" } ". Tables and views that you store appear here."
                 }
             }
-            @for table in &tables { (with_columns(table, tables.len() == 1)) }
-            div.stored { @for table in stored.iter().flatten() { (with_columns(table, false)) } }
+            div.stored { @for table in stored.iter().flatten() { (with_columns(table)) } }
             p.note {
                 @if stored.is_none() { "The warehouse's tables appear here once a script of yours has finished. " }
                 "The " a href=(super::catalog::PATH) { "catalog" } " has all shared tables."

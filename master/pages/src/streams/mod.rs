@@ -19,7 +19,7 @@ use firesteel_master_node::access::Access;
 use firesteel_master_node::owners::Owned;
 use firesteel_master_node::standing;
 use firesteel_proto::v1::{StandingChange, StreamProgress, SyncAnswer};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -44,11 +44,11 @@ impl Fields {
         self.0.insert(name.to_owned(), value.to_string());
     }
 
-    fn input(&self, label: &str, name: &str, example: &str) -> Markup {
+    fn input(&self, label: &str, name: &str, example: &str) -> Html {
         html! { label { (label) input name=(name) value=(self.get(name)) placeholder=(example) autocomplete="off" spellcheck="false"; } }
     }
 
-    fn select<'a>(&self, label: &str, name: &str, words: impl IntoIterator<Item = &'a str>) -> Markup {
+    fn select<'a>(&self, label: &str, name: &str, words: impl IntoIterator<Item = &'a str>) -> Html {
         html! { label { (label) select name=(name) { @for word in words { option selected[self.get(name) == word] { (word) } } } } }
     }
 
@@ -67,7 +67,7 @@ fn path_of(kind: &str, name: &str) -> String {
     format!("/{kind}/{}", form_urlencoded::byte_serialize(name.as_bytes()).collect::<String>())
 }
 
-fn always_state(state: AlwaysState) -> Markup {
+fn always_state(state: AlwaysState) -> Html {
     let (tone, icon) = match state {
         AlwaysState::Stopped => ("quiet", "■"),
         AlwaysState::Starting => ("wait", "◔"),
@@ -82,7 +82,7 @@ fn may_change(view: &View, owned: Owned<'_>) -> bool {
     view.may(Access::Operate) && view.published.leader && view.cluster.as_ref().is_some_and(owns)
 }
 
-fn start_or_stop(view: &View, one: &AlwaysOn, back: &str) -> Markup {
+fn start_or_stop(view: &View, one: &AlwaysOn, back: &str) -> Html {
     let (act, text) = if one.is_started { ("stop", "Stop") } else { ("start", "Start") };
     html! { @if may_change(view, Owned::spec(&one.spec)) {
         form method="post" action=(PATH) {
@@ -128,7 +128,7 @@ pub fn active_streams(view: &View) -> Vec<(&Application, StreamProgress)> {
     all
 }
 
-fn state_with_problem(view: &View, one: &AlwaysOn, stream: Option<&StreamProgress>) -> Markup {
+fn state_with_problem(view: &View, one: &AlwaysOn, stream: Option<&StreamProgress>) -> Html {
     let state = &view.published.state;
     let problem = stream.map(|stream| stream.problem.as_str()).filter(|problem| !problem.is_empty());
     let problem = split_hint(problem.unwrap_or_else(|| one.problem(state))).0;
@@ -234,7 +234,7 @@ pub async fn page(view: View, Query(Search { q }): Query<Search>) -> Response {
 }
 
 /// What a statement about sources and syncs has said, for the console.
-pub fn answer(answer: &SyncAnswer) -> Markup {
+pub fn answer(answer: &SyncAnswer) -> Html {
     let rows: Vec<Value> = serde_json::from_str(&answer.rows_json).unwrap_or_default();
     let columns: Vec<&str> = answer.columns.iter().map(String::as_str).collect();
     html! { section {

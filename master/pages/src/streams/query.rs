@@ -7,11 +7,11 @@ use crate::{Answer, View, application_path};
 use axum::extract::Path;
 use firesteel_master_core::Application;
 use firesteel_proto::v1::{StreamBatch, StreamEvent, StreamProgress, StreamTotals};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const DAY_MS: u64 = 86_400_000;
 
-fn state(app: &Application, stream: &StreamProgress) -> Markup {
+fn state(app: &Application, stream: &StreamProgress) -> Html {
     match (stream.is_active && !app.state.is_final(), stream.problem.is_empty()) {
         (true, true) => mark("run", "▶", "running"),
         (true, false) => mark("wait", "◔", "waiting"),
@@ -20,7 +20,7 @@ fn state(app: &Application, stream: &StreamProgress) -> Markup {
     }
 }
 
-pub fn table(queries: &[(&Application, &StreamProgress)]) -> Markup {
+pub fn table(queries: &[(&Application, &StreamProgress)]) -> Html {
     html! { @if !queries.is_empty() { section #queries {
         h2 { "Streaming queries " span.count { (queries.len()) } }
         table {
@@ -60,9 +60,9 @@ pub async fn page(view: View, Path((id, run)): Path<(String, String)>) -> Answer
         .page(page.part("figures", &figures(&view, stream)).part("events", &events(&view, &stream.events))))
 }
 
-pub fn figures(view: &View, stream: &StreamProgress) -> Markup {
+pub fn figures(view: &View, stream: &StreamProgress) -> Html {
     let last = stream.recent.last();
-    // A driver of release 0.3 counts only its own run.
+    // A history record of release 0.3 has only the figures of the last run.
     let of_run = StreamTotals {
         batches: stream.batches,
         rows: stream.rows,
@@ -99,7 +99,7 @@ pub fn figures(view: &View, stream: &StreamProgress) -> Markup {
     }
 }
 
-pub fn events(view: &View, events: &[StreamEvent]) -> Markup {
+pub fn events(view: &View, events: &[StreamEvent]) -> Html {
     html! { @if !events.is_empty() { section #notices {
         h2 { "Notices and failures" }
         table {
@@ -112,7 +112,7 @@ pub fn events(view: &View, events: &[StreamEvent]) -> Markup {
     } } }
 }
 
-fn charts(stream: &StreamProgress) -> Markup {
+fn charts(stream: &StreamProgress) -> Html {
     let [first, .., last] = stream.recent.as_slice() else {
         return html! { p.note { "Charts follow with the second batch." } };
     };

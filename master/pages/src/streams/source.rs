@@ -15,7 +15,7 @@ use firesteel_master_core::Source;
 use firesteel_master_node::access::Access;
 use firesteel_master_node::owners::Owned;
 use firesteel_master_node::syncs;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tonic::Status;
@@ -219,7 +219,7 @@ fn saved(view: &View, fields: &Fields, edited: Option<&str>, done: Result<(), St
     }
 }
 
-fn type_links(chosen: SourceType) -> Markup {
+fn type_links(chosen: SourceType) -> Html {
     html! { p.actions { @for one in SourceType::ALL {
         a.button.primary[*one == chosen] href=(format!("{NEW}?type={}", one.as_str())) aria-current=(*one == chosen) { (title_of(*one)) }
     } } }

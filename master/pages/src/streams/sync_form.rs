@@ -17,7 +17,7 @@ use firesteel_master_node::audit::By;
 use firesteel_master_node::cluster::Cluster;
 use firesteel_master_node::syncs::{self, SyncAction};
 use firesteel_proto::v1::SourceSample;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Status;
 
 pub const PATH: &str = "/syncs/new";
@@ -176,7 +176,7 @@ impl Form {
         Ok(None)
     }
 
-    fn sample(&self) -> Markup {
+    fn sample(&self) -> Html {
         html! { @if let Some(sample) = &self.sample { div #sample {
             @if sample.count == 0 { p.notice { "The source is empty. New fields become columns as they come." } }
             @else { p.note { "Of " (plural(sample.count, "message")) ":" } }
@@ -184,7 +184,7 @@ impl Form {
         } } }
     }
 
-    fn mapping(&self) -> Markup {
+    fn mapping(&self) -> Html {
         let (layout, added) = (self.layout(), Row { is_kept: true, ..Row::default() });
         let example = |row: &Row| {
             let fields = self.sample.iter().flat_map(|sample| &sample.fields);

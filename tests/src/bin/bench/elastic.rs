@@ -49,7 +49,7 @@ fn bursts(cluster: &Cluster, table: &str) {
     shell.until(PROMPT);
     let mut returns = [(); 3].map(|()| {
         shell.press(&format!(
-            "SELECT v, count(*) FROM '{table}' WHERE test_pace(v, '{}', 100) > 0 GROUP BY v;\r",
+            "SET spark.sql.files.openCostInBytes = 0; SELECT v, count(*) FROM '{table}' WHERE test_pace(v, '{}', 100) > 0 GROUP BY v;\r",
             cluster.dir().display()
         ));
         shell.until("200000");
@@ -58,7 +58,7 @@ fn bursts(cluster: &Cluster, table: &str) {
             if cluster.payloads().is_empty() { Ok(()) } else { Err("some".to_owned()) }
         });
         let begin = Instant::now();
-        shell.press("SELECT sum(value) FROM range(1000);\r");
+        shell.press("SELECT sum(id) FROM range(1000);\r");
         shell.until("499500");
         let ms = begin.elapsed().as_secs_f64() * 1e3;
         shell.until(PROMPT);
@@ -90,11 +90,14 @@ fn core_seconds(cluster: &Cluster, is_over: &AtomicBool) -> f64 {
 fn flood(cluster: &Cluster, table: &str) {
     assert_eq!(cluster.run(["queues", "set", "reports", "guaranteed-cores=1"]).code, 0);
     let signals = hold::signals(cluster, "signals");
-    let sql = format!("SELECT count(*) FROM '{table}' WHERE test_hold(v, 1, '{}') > 0", signals.display());
+    let sql = format!(
+        "SET spark.sql.files.openCostInBytes = 0; SELECT count(*) FROM '{table}' WHERE test_hold(v, 1, '{}') > 0",
+        signals.display()
+    );
     let _flood = Started::of(settings(cluster.submit(["--num-executors", "100"]), &[]).args(["-e", &sql]));
     hold::wait(cluster, &signals, 4);
     let begin = Instant::now();
-    assert_eq!(cluster.run(["--queue", "reports", "-e", "SELECT sum(value) FROM range(10)"]).code, 0);
+    assert_eq!(cluster.run(["--queue", "reports", "-e", "SELECT sum(id) FROM range(10)"]).code, 0);
     println!(
         "  against a flood  {:.2} s until the other queue's query has ended",
         begin.elapsed().as_secs_f64()

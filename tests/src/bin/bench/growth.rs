@@ -1,7 +1,7 @@
 //! How time and memory grow with what is asked, in one process: ten times as much should take ten times as long, or less.
 
 use firesteel_tests::cluster::binary;
-use std::fmt::Write;
+use firesteel_tests::suite::csv_view;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -44,8 +44,11 @@ const CASES: [Case; 11] = [
     }),
     ("partitions", 500, |n, dir| {
         let target = dir.join(format!("partitions-{n}"));
-        let rows = format!("SELECT value AS a, value % {n} AS p FROM generate_series(1, 500000)");
-        format!("COPY ({rows}) TO '{}/' STORED AS PARQUET PARTITIONED BY (p);", target.display())
+        let rows = format!("SELECT id AS a, id % {n} AS p FROM range(500000)");
+        format!(
+            "CREATE TABLE p{n} USING parquet PARTITIONED BY (p) LOCATION '{}' AS {rows};",
+            target.display()
+        )
     }),
     ("levels of brackets", 100, |n, dir| {
         let file = write(dir, "one.csv", "a\n1\n");
@@ -94,12 +97,7 @@ fn write(dir: &Path, name: &str, text: &str) -> String {
 }
 
 fn table(file: &str) -> String {
-    let mut sql = String::new();
-    let _ = writeln!(
-        sql,
-        "CREATE EXTERNAL TABLE t STORED AS CSV LOCATION '{file}' OPTIONS ('format.has_header' 'true');"
-    );
-    sql
+    csv_view("t", Path::new(file))
 }
 
 /// How long the script works, which other programs change little, and the most memory that was resident.
@@ -108,6 +106,7 @@ pub fn measure(dir: &Path, sql: &str, flags: &[&str]) -> (Duration, u64) {
     let before = children_ticks();
     let mut engine = Command::new(binary("firesteel-engine"))
         .args(["local", "--cores", "1", "-o", "csv", &script])
+        .arg(format!("--conf=spark.sql.warehouse.dir={}", dir.join("warehouse").display()))
         .args(flags)
         .stdout(Stdio::null())
         .spawn()

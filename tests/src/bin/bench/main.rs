@@ -1,7 +1,6 @@
 //! The benchmark: the cluster beside one DataFusion process on the same cores, in one run, as ratios.
 
 mod clocks;
-mod csv;
 mod databases;
 mod duckdb;
 mod elastic;
@@ -208,8 +207,6 @@ enum Part {
     Tasks,
     /// Sparse terabytes, real rows, many files and faults on up to 32 separate hosts, and thirty notebooks at once. Needs root.
     WideCluster,
-    /// A large CSV file beside DataFusion's own reader.
-    Csv,
     /// Scripts, statements, tables and values of one size and of ten times that.
     Growth,
     /// Three masters: a leader killed or asked to hand over, until the next submission is acknowledged.
@@ -249,7 +246,6 @@ impl std::fmt::Display for Part {
             Self::Graphs => "graphs",
             Self::Tasks => "tasks",
             Self::WideCluster => "wide-cluster",
-            Self::Csv => "csv",
             Self::Growth => "growth",
             Self::Failover => "failover",
             Self::Writes => "writes",
@@ -298,7 +294,6 @@ fn main() {
             Part::Graphs => graphs::run(&args),
             Part::Tasks => tasks::run(args.workers, args.cores),
             Part::WideCluster => wide_cluster::run(&args),
-            Part::Csv => csv::run(args.scale, args.rounds),
             Part::Growth => growth::run(),
             Part::Failover => masters::failover(args.failover_rounds),
             Part::Writes => masters::writes(args.write_seconds),

@@ -2,6 +2,7 @@
 
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::status::{items, status};
+use firesteel_tests::suite::{SPREAD_SMALL_TABLES, csv_view};
 use serde_json::Value;
 
 /// Tasks of the measured stage.
@@ -19,11 +20,7 @@ pub fn run(workers: usize, cores: u32) {
     let bytes = lines.len() as u64;
     std::fs::write(&file, format!("k,v\n{lines}")).expect("temporary directory");
     let query = "SELECT k, count(*) AS n FROM many GROUP BY k;\n";
-    let sql = format!(
-        "CREATE EXTERNAL TABLE many STORED AS CSV LOCATION '{}' OPTIONS ('format.has_header' 'true');\n{}",
-        file.display(),
-        query.repeat(3)
-    );
+    let sql = [SPREAD_SMALL_TABLES, &csv_view("many", &file), &query.repeat(3)].concat();
     let script = cluster.script("tasks.sql", &sql);
     let spread = format!("firesteel.scan.bytesPerPartition={}", bytes / TASKS / 2);
     let most = format!("firesteel.staged.maxTasks={TASKS}");

@@ -67,7 +67,7 @@ impl Gate {
     /// The statement with which an SQL script waits.
     pub fn statement(&self, turn: usize) -> String {
         format!(
-            "CREATE EXTERNAL TABLE turn_{turn} (n INT) STORED AS CSV LOCATION '{}/{turn}.csv';\n",
+            "CREATE TEMPORARY VIEW turn_{turn} (n INT) USING csv OPTIONS (path '{}/{turn}.csv');\n",
             self.url
         )
     }

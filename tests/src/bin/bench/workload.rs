@@ -2,7 +2,7 @@
 
 use crate::Args;
 use crate::turns::Gate;
-use firesteel_tests::suite::Suite;
+use firesteel_tests::suite::{Suite, in_sparks_sql, parquet_view, table_names};
 use std::iter::Sum;
 use std::path::{Path, PathBuf};
 
@@ -27,7 +27,9 @@ impl Workload {
             None => panic!("there is no q{number} in {}", suite.name),
         };
         Self {
-            setup: suite.tables(&data) + WARM_UP,
+            setup: String::from_iter(
+                table_names(&data).iter().map(|name| parquet_view(name, &data.join(name))),
+            ) + WARM_UP,
             texts: numbers.iter().map(text).collect(),
             data,
             numbers,
@@ -36,7 +38,11 @@ impl Workload {
 
     /// Writes the script that takes its turns at this gate.
     pub fn script(&self, dir: &Path, gate: &Gate) -> PathBuf {
-        let queries = self.texts.iter().enumerate().map(|(turn, text)| gate.statement(turn) + text + ";\n");
+        let queries = self
+            .texts
+            .iter()
+            .enumerate()
+            .map(|(turn, text)| gate.statement(turn) + &in_sparks_sql(text) + ";\n");
         let sql = self.setup.clone() + &queries.collect::<String>() + &gate.statement(self.texts.len());
         let path = dir.join("queries.sql");
         std::fs::write(&path, sql).expect("the directory is there");

@@ -94,7 +94,7 @@ impl<'a> Split<'a> {
                             false => ScalarValue::try_new_null(result).ok()?,
                         };
                         let part =
-                            when(condition.clone(), self.part(sum, value)).otherwise(lit(otherwise)).ok()?;
+                            when(condition.clone(), self.part(sum, &value)).otherwise(lit(otherwise)).ok()?;
                         self.over_parts(sum, part)
                     }
                     None => self.combined(sum, sum, argument),
@@ -162,7 +162,15 @@ impl<'a> Split<'a> {
 }
 
 /// The condition and the value of `CASE WHEN … THEN … END`, and whether it has `ELSE 0`.
-fn conditional(argument: &Expr) -> Option<(&Expr, &Expr, bool)> {
+fn conditional(argument: &Expr) -> Option<(&Expr, Expr, bool)> {
+    // Spark widens the whole CASE of a sum of small integers.
+    if let Expr::Cast(widened) = argument
+        && *widened.field.data_type() == DataType::Int64
+    {
+        let (condition, value, is_else_zero) = conditional(&widened.expr)?;
+        return Some((condition, cast(value, DataType::Int64), is_else_zero));
+    }
+
     let Expr::Case(Case { expr: None, when_then_expr, else_expr }) = argument else { return None };
     let [(condition, value)] = when_then_expr.as_slice() else { return None };
     let is_else_zero = match else_expr {
@@ -172,5 +180,5 @@ fn conditional(argument: &Expr) -> Option<(&Expr, &Expr, bool)> {
         },
         None => false,
     };
-    Some((condition, value, is_else_zero))
+    Some((condition, Expr::clone(value), is_else_zero))
 }

@@ -33,7 +33,7 @@ const PIECES_MAX: usize = 1024;
 /// Of one query. Each may cost runs of its own.
 const OPERATORS_MAX: usize = 32;
 
-/// An extension of sessions whose scans of one table give the same rows, and whose windows break their ties: Spark's dialect.
+/// An extension of sessions whose scans of one table give the same rows, and whose windows break their ties: those of Spark's resolver.
 pub struct SplitsHotKeys;
 
 /// Runs the queries that are needed before the user's.

@@ -25,7 +25,7 @@ pub struct FrequentKey {
 impl FrequentKey {
     pub fn new(keys: &[PhysicalExprRef]) -> Self {
         let mut columns = Vec::from_iter(keys.iter().flat_map(collect_columns).map(|column| {
-            // Spark's dialect numbers its columns, as in `shop#12`.
+            // The resolver numbers its columns, as in `shop#12`.
             let name = column.name().rsplit_once('#').map_or(column.name(), |(name, _)| name);
             (column.index(), if name.is_empty() { "an expression" } else { name }.to_owned())
         }));

@@ -10,5 +10,4 @@ pub mod partitions;
 pub mod physical;
 pub mod rules;
 pub mod scan;
-pub mod series;
 pub mod tuned;

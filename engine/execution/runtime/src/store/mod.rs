@@ -1,6 +1,5 @@
 //! Object stores by URL: `s3://`, `gs://`, `az://`, `hdfs://`, `http://` stores are made the first time they are met.
 
-pub mod address;
 mod aws;
 mod azure;
 mod by_prefix;
@@ -34,6 +33,7 @@ use address::Kind;
 use by_prefix::ByPrefix;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::object_store::ObjectStoreRegistry;
+pub use firesteel_sources::address;
 use firesteel_sources::aws::{AwsAccount, AwsClient, AwsIdentity};
 use firesteel_sources::files::disk::LocalDisk;
 use object_store::ObjectStore;

@@ -65,7 +65,6 @@ fn kind(error: &DataFusionError) -> Kind {
         | DataFusionError::SchemaError(..)
         | DataFusionError::NotImplemented(_)
         | DataFusionError::Configuration(_)
-        | DataFusionError::SQL(..)
         | DataFusionError::Substrait(_)
         | DataFusionError::Ffi(_) => Kind::Fatal,
         DataFusionError::ObjectStore(error) => match error.as_ref() {

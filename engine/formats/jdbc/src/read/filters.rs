@@ -112,7 +112,7 @@ impl<'a> Translator<'a> {
             Expr::Cast(cast) => {
                 self.column(&cast.expr).filter(|column| widens(&column.data_type, cast.field.data_type()))
             }
-            // What Spark's dialect puts around floats that it compares, and around longs that it sums.
+            // What the resolver puts around floats that it compares, and around longs that it sums.
             Expr::ScalarFunction(call)
                 if call.name() == "equality_key" || call.name().ends_with("long_as_decimal") =>
             {

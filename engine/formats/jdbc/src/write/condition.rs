@@ -1,110 +1,184 @@
 //! `updateWhere`: parsed, and printed anew with its names and strings quoted. Pure.
+//!
+//! The database evaluates it, so it has standard SQL's quotes: `"a"` is a name, and a backslash is a character.
+//! Spark's parser would read both otherwise.
 
 use crate::Dialect;
 use crate::error::{Result, invalid};
-use datafusion::sql::sqlparser::ast::{
-    BinaryOperator as Op, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, UnaryOperator, Value,
-};
-use datafusion::sql::sqlparser::dialect::GenericDialect;
-use datafusion::sql::sqlparser::parser::Parser;
-use datafusion::sql::sqlparser::tokenizer::Token;
+use regex::Regex;
+use std::sync::LazyLock;
 
 /// Longer conditions would nest deeper than the stack allows.
 const BYTES_MAX: usize = 2000;
+const COMPARISONS: [&str; 8] = ["=", "==", "<>", "!=", "<", "<=", ">", ">="];
+
+/// A comment, a quoted text or name, a number, a word, an operator, or any other character.
+static TOKEN: LazyLock<Regex> = LazyLock::new(|| {
+    let pattern = r#"--.*|/\*(?s:.*?)\*/|'(?:[^']|'')*'|"(?:[^"]|"")+"|`(?:[^`]|``)+`|(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][-+]?[0-9]+)?|\w+|<=>|[<>=!]=|<>|\S"#;
+    Regex::new(pattern).expect("the pattern is a constant")
+});
 
 /// The SQL of a column: of the new row if the flag is set, else of the stored one.
 type Resolve<'a> = &'a dyn Fn(bool, &str) -> Result<String>;
 
 /// `new.x` is a column of the new row; `x` and `old.x` are of the stored one.
 pub fn translate_condition(text: &str, dialect: Dialect, column: Resolve<'_>) -> Result<String> {
-    let wrong =
-        |why: String| invalid(format!("updateWhere is no condition like `version < new.version`: {why}"));
     if text.len() > BYTES_MAX {
-        return Err(wrong(format!("it has more than {BYTES_MAX} bytes")));
+        return Err(invalid(format!("updateWhere has more than {BYTES_MAX} bytes")));
     }
-    let parse = || {
-        let mut parser = Parser::new(&GenericDialect).try_with_sql(text)?;
-        let condition = parser.parse_expr()?;
-        parser.expect_token(&Token::EOF).map(|_| condition)
-    };
-    print(&parse().map_err(|error| wrong(error.to_string()))?, dialect, column)
+
+    let tokens = TOKEN.find_iter(text).map(|token| token.as_str());
+    let tokens = Vec::from_iter(tokens.filter(|token| !token.starts_with("--") && !token.starts_with("/*")));
+    let mut translator = Translator { rest: &tokens, dialect, column };
+    let sql = translator.condition()?;
+    if translator.rest.is_empty() { Ok(sql) } else { translator.refuse() }
 }
 
-fn print(expression: &Expr, dialect: Dialect, column: Resolve<'_>) -> Result<String> {
-    let refused = || {
-        invalid(format!(
-            "updateWhere cannot have {expression}; it takes columns, new.COLUMN, constants, comparisons, + - *, IN, BETWEEN, \
-             IS NULL, coalesce, AND, OR and NOT. MERGE takes any expression"
-        ))
-    };
-    let sql = |part: &Expr| print(part, dialect, column);
-    let not = |negated: &bool| if *negated { "NOT " } else { "" };
-    Ok(match expression {
-        Expr::Identifier(name) => column(false, &name.value)?,
-        Expr::CompoundIdentifier(parts) => match (parts[0].value.to_lowercase().as_str(), &parts[1..]) {
-            ("new" | "excluded", [name]) => column(true, &name.value)?,
-            ("old", [name]) => column(false, &name.value)?,
-            _ => return Err(refused()),
-        },
-        Expr::Value(value) => match &value.value {
-            Value::Number(digits, false) if digits.parse::<f64>().is_ok() => digits.clone(),
-            Value::SingleQuotedString(text) => dialect.text(text),
-            Value::Boolean(_) | Value::Null => value.to_string(),
-            _ => return Err(refused()),
-        },
-        // `DATE '2024-01-01'`: all three convert a plain string by themselves.
-        Expr::TypedString(typed) => dialect.text(&typed.value.clone().into_string().ok_or_else(refused)?),
-        Expr::Nested(inner) => sql(inner)?,
-        Expr::UnaryOp { op: op @ (UnaryOperator::Not | UnaryOperator::Minus), expr } => {
-            format!("({op} {})", sql(expr)?)
+/// Recursive descent, from the weakest operator to the strongest.
+struct Translator<'a> {
+    rest: &'a [&'a str],
+    dialect: Dialect,
+    column: Resolve<'a>,
+}
+
+impl Translator<'_> {
+    fn condition(&mut self) -> Result<String> {
+        self.chain(&["OR"], |this| this.chain(&["AND"], Self::negation))
+    }
+
+    fn negation(&mut self) -> Result<String> {
+        if self.take(&["NOT"]) {
+            return Ok(format!("(NOT {})", self.negation()?));
         }
-        Expr::BinaryOp { left, op: Op::Spaceship, right } | Expr::IsNotDistinctFrom(left, right) => {
-            dialect.null_safe_equal(&sql(left)?, &sql(right)?)
+
+        let value = self.sum()?;
+        if let Some(operator) = COMPARISONS.into_iter().find(|operator| self.take(&[operator])) {
+            let operator = operator.replace("==", "=").replace("!=", "<>");
+            return Ok(format!("({value} {operator} {})", self.sum()?));
         }
-        Expr::IsDistinctFrom(left, right) => {
-            format!("(NOT {})", dialect.null_safe_equal(&sql(left)?, &sql(right)?))
+        if self.take(&["<=>"]) || self.take(&["IS", "NOT", "DISTINCT", "FROM"]) {
+            return Ok(self.dialect.null_safe_equal(&value, &self.sum()?));
         }
-        Expr::BinaryOp { left, op, right } => match op {
-            Op::Eq
-            | Op::NotEq
-            | Op::Lt
-            | Op::LtEq
-            | Op::Gt
-            | Op::GtEq
-            | Op::And
-            | Op::Or
-            | Op::Plus
-            | Op::Minus
-            | Op::Multiply => {
-                format!("({} {op} {})", sql(left)?, sql(right)?)
+        if self.take(&["IS", "DISTINCT", "FROM"]) {
+            return Ok(format!("(NOT {})", self.dialect.null_safe_equal(&value, &self.sum()?)));
+        }
+
+        let tests: [&[&str]; 6] = [
+            &["IS", "NULL"],
+            &["IS", "NOT", "NULL"],
+            &["IN"],
+            &["NOT", "IN"],
+            &["BETWEEN"],
+            &["NOT", "BETWEEN"],
+        ];
+        let Some(test) = tests.into_iter().find(|test| self.take(test)) else { return Ok(value) };
+        let operands = match test {
+            [.., "IN"] => format!(" ({})", self.list()?),
+            [.., "BETWEEN"] => {
+                let low = self.sum()?;
+                self.expect("AND")?;
+                format!(" {low} AND {}", self.sum()?)
             }
-            _ => return Err(refused()),
-        },
-        Expr::IsNull(value) => format!("({} IS NULL)", sql(value)?),
-        Expr::IsNotNull(value) => format!("({} IS NOT NULL)", sql(value)?),
-        Expr::Between { expr, negated, low, high } => {
-            format!("({} {}BETWEEN {} AND {})", sql(expr)?, not(negated), sql(low)?, sql(high)?)
+            _ => String::new(),
+        };
+        Ok(format!("({value} {}{operands})", test.join(" ")))
+    }
+
+    fn sum(&mut self) -> Result<String> {
+        self.chain(&["+", "-"], |this| this.chain(&["*"], Self::value))
+    }
+
+    fn value(&mut self) -> Result<String> {
+        if self.take(&["-"]) {
+            return Ok(format!("(- {})", self.value()?));
         }
-        Expr::InList { expr, list, negated } => {
-            format!(
-                "({} {}IN ({}))",
-                sql(expr)?,
-                not(negated),
-                list.iter().map(sql).collect::<Result<Vec<_>>>()?.join(", ")
-            )
+        if self.take(&["("]) {
+            let inner = self.condition()?;
+            return self.expect(")").map(|()| inner);
         }
-        Expr::Function(call)
-            if call.name.to_string().eq_ignore_ascii_case("coalesce")
-                && call.over.is_none()
-                && call.filter.is_none() =>
+        if let Some(constant) = ["TRUE", "FALSE", "NULL"].into_iter().find(|constant| self.take(&[constant]))
         {
-            let FunctionArguments::List(list) = &call.args else { return Err(refused()) };
-            let argument = |argument: &FunctionArg| match argument {
-                FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => sql(value),
-                _ => Err(refused()),
-            };
-            format!("coalesce({})", list.args.iter().map(argument).collect::<Result<Vec<_>>>()?.join(", "))
+            return Ok(constant.to_owned());
         }
-        _ => return Err(refused()),
-    })
+
+        let is = |token: &str, words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(token));
+        let (length, sql) = match *self.rest {
+            [name, "(", ..] if is(name, &["coalesce"]) => {
+                self.rest = &self.rest[1..];
+                return Ok(format!("coalesce({})", self.list()?));
+            }
+            [text, ..] if let Some(text) = unquoted(text, '\'') => (1, self.dialect.text(&text)),
+            // All three databases convert a plain string by themselves.
+            [kind, text, ..]
+                if is(kind, &["date", "time", "timestamp"])
+                    && let Some(text) = unquoted(text, '\'') =>
+            {
+                (2, self.dialect.text(&text))
+            }
+            [number, ..] if !number.starts_with(char::is_alphabetic) && number.parse::<f64>().is_ok() => {
+                (1, number.to_owned())
+            }
+            [row, ".", name, ..]
+                if is(row, &["new", "excluded", "old"])
+                    && let Some(name) = identifier(name) =>
+            {
+                (3, (self.column)(!is(row, &["old"]), &name)?)
+            }
+            [_, "(" | ".", ..] => return self.refuse(),
+            [name, ..] if let Some(name) = identifier(name) => (1, (self.column)(false, &name)?),
+            _ => return self.refuse(),
+        };
+        self.rest = &self.rest[length..];
+        Ok(sql)
+    }
+
+    fn list(&mut self) -> Result<String> {
+        self.expect("(")?;
+        let mut items = vec![self.condition()?];
+        while self.take(&[","]) {
+            items.push(self.condition()?);
+        }
+        self.expect(")").map(|()| items.join(", "))
+    }
+
+    fn chain(&mut self, operators: &[&str], operand: fn(&mut Self) -> Result<String>) -> Result<String> {
+        let mut sql = operand(self)?;
+        while let Some(operator) = operators.iter().find(|operator| self.take(&[operator])) {
+            sql = format!("({sql} {operator} {})", operand(self)?);
+        }
+        Ok(sql)
+    }
+
+    /// Skips these tokens if they come next.
+    fn take(&mut self, wanted: &[&str]) -> bool {
+        let Some((next, rest)) = self.rest.split_at_checked(wanted.len()) else { return false };
+        let are_next = next.iter().zip(wanted).all(|(next, wanted)| next.eq_ignore_ascii_case(wanted));
+        if are_next {
+            self.rest = rest;
+        }
+        are_next
+    }
+
+    fn expect(&mut self, token: &str) -> Result<()> {
+        if self.take(&[token]) { Ok(()) } else { self.refuse() }
+    }
+
+    fn refuse<T>(&self) -> Result<T> {
+        let cause =
+            self.rest.first().map_or("ends too early".to_owned(), |token| format!("cannot have {token}"));
+        Err(invalid(format!(
+            "updateWhere {cause}; it takes columns, new.COLUMN, constants, comparisons, + - *, IN, BETWEEN, \
+             IS NULL, coalesce, AND, OR and NOT. MERGE takes any expression"
+        )))
+    }
+}
+
+fn identifier(token: &str) -> Option<String> {
+    let is_word = token.starts_with(|c: char| c.is_alphabetic() || c == '_');
+    is_word.then(|| token.to_owned()).or_else(|| unquoted(token, '"')).or_else(|| unquoted(token, '`'))
+}
+
+fn unquoted(token: &str, quote: char) -> Option<String> {
+    let inner = token.strip_prefix(quote)?.strip_suffix(quote)?;
+    Some(inner.replace(&format!("{quote}{quote}"), &quote.to_string()))
 }

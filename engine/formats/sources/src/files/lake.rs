@@ -61,12 +61,8 @@ impl LakeTable {
     pub fn refusal(&self, address: &str) -> SourceError {
         let Self { format, .. } = *self;
         let name = self.format_name();
-        let in_sql = match format {
-            HUDI => "USING hudi in Spark's SQL".to_owned(),
-            _ => format!("STORED AS {}", name.to_uppercase()),
-        };
         let message = format!(
-            "{address} is a table of {format}: its files may hold deleted and replaced rows\nhint: read it with format(\"{name}\"), or {in_sql}"
+            "{address} is a table of {format}: its files may hold deleted and replaced rows\nhint: read it with format(\"{name}\"), or USING {name}"
         );
         SourceError::new("0A000", message)
     }

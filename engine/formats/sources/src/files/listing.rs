@@ -1,4 +1,4 @@
-//! The one listing under both dialects: which objects at a path are files, and committed. Each dialect chooses its data among them.
+//! Which objects at a path are files, and committed.
 
 use super::directories::is_directory;
 use super::error::address;

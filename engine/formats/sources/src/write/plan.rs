@@ -16,8 +16,7 @@ use datafusion::logical_expr::{DmlStatement, Expr, LogicalPlan, TableType, Write
 use datafusion::physical_expr::expressions::{Column, cast};
 use datafusion::physical_expr::{LexOrdering, PhysicalExpr, PhysicalSortExpr};
 use datafusion::physical_plan::projection::ProjectionExec;
-use datafusion::physical_plan::sorts::sort::SortExec;
-use datafusion::physical_plan::{Distribution, ExecutionPlan, ExecutionPlanProperties};
+use datafusion::physical_plan::{Distribution, ExecutionPlan};
 use firesteel_macros::outline_futures;
 use firesteel_operators::{Arrangement, Spread};
 use std::any::Any;
@@ -42,22 +41,6 @@ impl WritePlan {
             provider_as_source(Arc::new(target)),
             WriteOp::Insert(InsertOp::Append),
             Arc::new(input),
-        ))
-    }
-
-    /// The operators for `COPY` and `INSERT` of the default dialect: one task writes a sorted result, and all tasks any other.
-    pub fn keeping_order_of(self, input: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-        if !is_sorted(&input) {
-            return self.physical(input, None);
-        }
-        let input = self.cast(input)?;
-        let arranged = self.requirements(&input).ordering.into_iter().flatten();
-        let ordering =
-            LexOrdering::new(arranged.chain(input.output_ordering().cloned().into_iter().flatten()));
-        Ok(self.above(
-            input,
-            true,
-            Requirements { distribution: Distribution::SinglePartition, ordering, is_rebalanced: false },
         ))
     }
 
@@ -121,7 +104,7 @@ impl WritePlan {
 
 /// Whether a statement writes to where [partitions show](DataWriter::shows_partitions).
 pub fn shows_partitions(statement: &LogicalPlan) -> bool {
-    let LogicalPlan::Dml(insert) = statement else { return matches!(statement, LogicalPlan::Copy(_)) };
+    let LogicalPlan::Dml(insert) = statement else { return false };
     let Ok(table) = source_as_provider(&insert.target) else { return true };
 
     let target = (table.as_ref() as &dyn Any).downcast_ref::<WriteTarget>();
@@ -130,14 +113,6 @@ pub fn shows_partitions(statement: &LogicalPlan) -> bool {
 
 fn column(input: &Arc<dyn ExecutionPlan>, at: usize) -> Arc<dyn PhysicalExpr> {
     Arc::new(Column::new(input.schema().field(at).name(), at))
-}
-
-/// Whether the rows have an order, be it by a column that they no longer have.
-fn is_sorted(plan: &Arc<dyn ExecutionPlan>) -> bool {
-    let keeps_order = |input| plan.maintains_input_order() == [true] && is_sorted(input);
-    plan.output_ordering().is_some()
-        || plan.is::<SortExec>()
-        || matches!(plan.children().as_slice(), [input] if keeps_order(*input))
 }
 
 /// What the commit of a directory does in a save mode. Each run gives it an id of its own.

@@ -13,6 +13,7 @@ use firesteel_spark_files::place::Address;
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Table, TableName, exists, same_kind};
 use firesteel_spark_session::connector::{Connector, WriteMode, WriteRequest};
+use firesteel_spark_session::directory::Directory as Location;
 use firesteel_spark_session::tables::stored;
 use firesteel_spark_tree::{Condition, DataType, Field, SaveMode, TableDefinition};
 use std::sync::Arc;
@@ -180,12 +181,15 @@ fn write_and_store(
     } else if new.replace {
         SaveMode::Overwrite
     } else {
-        saved.unwrap_or(SaveMode::ErrorIfExists)
+        match saved.unwrap_or(SaveMode::ErrorIfExists) {
+            SaveMode::ErrorIfExists if is_empty_directory(cx, &location) => SaveMode::Append,
+            mode => mode,
+        }
     };
     if let Some(old) = old.and_then(Table::metadata)
         && new.replace
         && name.catalog.metastore().is_none()
-        && (firesteel_spark_files::is_built_in(&format) || format.eq_ignore_ascii_case("arrow"))
+        && firesteel_spark_files::is_built_in(&format)
     {
         cx.in_catalog(announce(name.catalog.as_ref(), old, &table))?;
         options.insert(FILE_TAG.to_owned(), file_tag(&table));
@@ -272,4 +276,10 @@ fn write_with_entry(
         ));
     }
     Ok(true)
+}
+
+/// Spark creates a table in such a directory. In an object store there is none.
+fn is_empty_directory(cx: &StatementContext<'_>, location: &str) -> bool {
+    let on_disk = Location::open(cx, location).ok().and_then(|directory| directory.on_disk());
+    on_disk.and_then(|path| std::fs::read_dir(path).ok()).is_some_and(|mut entries| entries.next().is_none())
 }

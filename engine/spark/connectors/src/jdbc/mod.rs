@@ -1,4 +1,4 @@
-//! Databases in Spark's dialect: `format("jdbc")`, `USING jdbc`, and the tables of a database's catalog.
+//! Databases in statements: `format("jdbc")`, `USING jdbc`, and the tables of a database's catalog.
 
 mod connector;
 mod create;

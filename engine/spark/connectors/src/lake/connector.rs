@@ -138,7 +138,7 @@ impl Connector for LakeConnector {
     fn table_at(&self, cx: &StatementContext<'_>, path: &str) -> Result<Option<Table>, Condition> {
         let Some(open) = find_by_path(cx, self.format, path)? else { return Ok(None) };
 
-        let mut entry = entry(open.table.as_ref(), self.name(), path, Options::new());
+        let mut entry = entry(open.table.as_ref(), self.name(), path);
         if let TableKind::Table(files) = &mut entry.kind {
             let has_other_default =
                 firesteel_common::hadoop::default_file_system(cx.functions.conf.all()).is_some();
@@ -163,8 +163,7 @@ impl Connector for LakeConnector {
             return Ok(None);
         };
 
-        Table::stored(&name.catalog, entry(open.table.as_ref(), &name.database, &name.name, Options::new()))
-            .map(Some)
+        Table::stored(&name.catalog, entry(open.table.as_ref(), &name.database, &name.name)).map(Some)
     }
 
     fn call(

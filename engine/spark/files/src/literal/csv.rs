@@ -31,6 +31,8 @@ pub struct CsvTable {
     pub spellings: Vec<Spelling>,
     /// Whether a file may be read in splits. The first split would have to reach a header below a title.
     pub has_splits: bool,
+    /// Whether tasks of Spark or Firesteel have written all files, as their names show.
+    pub is_of_tasks: bool,
     /// Whether a survey reports a flaw instead of failing, because other options may cure it.
     pub is_trial: bool,
 }
@@ -140,7 +142,10 @@ impl DataRecords {
         let (tokens, table) = (&self.records.tokens, &self.table);
         let values = || tokens.iter(block.bytes).map(|token| token.text);
         let mut filled = values().filter(|value| !value.is_empty()).peekable();
-        let Some(first) = filled.next() else { return Ok(false) };
+        // A program writes a row of NULLs so, and a spreadsheet an empty row.
+        let Some(first) = filled.next() else {
+            return Ok(table.is_of_tasks && self.titles.is_none() && tokens.len() == table.width);
+        };
         let has_values_behind =
             |width: usize| tokens.len() > width && values().skip(width).any(|value| !value.is_empty());
 
@@ -148,11 +153,14 @@ impl DataRecords {
             let names = table.header.iter().map(String::as_bytes);
             if values().take(names.len()).eq(names) && !has_values_behind(table.header.len()) {
                 self.titles = None;
-            } else if titles < TITLE_ROWS_MAX && layout::may_be_title(1 + filled.count(), table.width) {
+            } else if titles < TITLE_ROWS_MAX
+                && layout::may_be_title(1 + filled.count(), table.width)
+                && !values().any(has_type)
+            {
                 self.titles = Some(titles + 1);
             } else if first != SEPARATOR_LINE.as_bytes() {
                 let cause = format!(
-                    "stands where another file has the header {}; read them one by one",
+                    "stands above or in the place of the header {}; delete it, or read the files one by one",
                     self.header()
                 );
                 return Err(Flaw::new(text, &cause));
@@ -175,7 +183,7 @@ impl DataRecords {
         let is_total = table.totals != TotalRows::Kept
             && TOTAL_LABELS.iter().any(|total| label.eq_ignore_ascii_case(total.as_bytes()))
             && filled.peek().is_some()
-            && filled.all(|value| str::from_utf8(value).is_ok_and(is_typed));
+            && filled.all(has_type);
         if is_total && table.totals == TotalRows::Refused {
             return Err(Flaw::new(
                 text,
@@ -184,6 +192,10 @@ impl DataRecords {
         }
         Ok(!is_total)
     }
+}
+
+fn has_type(value: &[u8]) -> bool {
+    str::from_utf8(value).is_ok_and(is_typed)
 }
 
 /// What a part of the files has shown.

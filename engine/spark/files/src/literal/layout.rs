@@ -39,11 +39,13 @@ impl Sample {
     /// The number of rows above the header. Only a header with numbers or dates below it can be told from data.
     pub fn title_rows(&self) -> usize {
         let width = self.width();
+        let has_typed = |row: &Vec<String>| row.iter().any(|value| is_typed(value));
         let is_title = |row: &&Vec<String>| {
-            may_be_title(filled(row), width) && row.first().is_some_and(|value| !value.is_empty())
+            may_be_title(filled(row), width)
+                && !has_typed(row)
+                && row.first().is_some_and(|value| !value.is_empty())
         };
         let titles = self.rows.iter().take(TITLE_ROWS_MAX).take_while(is_title).count();
-        let has_typed = |row: &Vec<String>| row.iter().any(|value| is_typed(value));
         match &self.rows[titles..] {
             [header, first, ..] if !has_typed(header) && has_typed(first) => titles,
             _ => 0,

@@ -23,6 +23,7 @@ const SHOWN_CHARACTERS_MAX: usize = 120;
 
 /// The format that a file's extension names, whether or not the file is compressed.
 pub fn format_of(path: &str) -> Option<&'static str> {
+    let path = crate::place::held(path);
     let name = file_name(path.trim_end_matches('/'));
     let name = if Codec::of_name(name).is_some() { name.rsplit_once('.')?.0 } else { name };
     Some(match name.rsplit_once('.')?.1.to_ascii_lowercase().as_str() {
@@ -32,7 +33,7 @@ pub fn format_of(path: &str) -> Option<&'static str> {
         "orc" => "orc",
         "avro" => "avro",
         "xlsx" | "xlsm" => "excel",
-        "arrow" => "arrow",
+        "arrow" | "arrows" | "feather" | "ipc" => "arrow",
         _ => return None,
     })
 }

@@ -2,6 +2,7 @@
 
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::object_store::path::Path;
+use firesteel_sources::address::{as_written, inside, shown, unescaped};
 use firesteel_spark_tree::Condition;
 use std::path::Component;
 
@@ -14,12 +15,12 @@ pub struct Address {
 
 impl Address {
     pub fn parse(path: &str) -> Result<Self, Condition> {
-        match path.split_once("://") {
+        match held(path).split_once("://") {
             Some((scheme, rest)) if scheme != "file" => {
                 let (authority, rest) = rest.split_once('/').unwrap_or((rest, ""));
                 let store = ObjectStoreUrl::parse(format!("{scheme}://{authority}"))
-                    .map_err(|error| Condition::unopened_store(format!("{path}: {error}")))?;
-                Ok(Self { store, names: names(rest) })
+                    .map_err(|error| Condition::unopened_store(format!("{}: {error}", as_written(path))))?;
+                Ok(Self { store, names: names(&unescaped(scheme, rest)) })
             }
             _ => {
                 let path = path.strip_prefix("file:").unwrap_or(path);
@@ -40,7 +41,7 @@ impl Address {
     pub fn shown(&self) -> String {
         match self.is_local() {
             true => format!("file:/{}", self.names.join("/")),
-            false => format!("{}{}", self.store.as_str(), self.names.join("/")),
+            false => shown(self.store.as_ref(), &self.names.join("/")),
         }
     }
 
@@ -48,6 +49,11 @@ impl Address {
     pub fn path(&self) -> Result<Path, Condition> {
         path(&self.names)
     }
+}
+
+/// The path without the query of a signed address, which has moved into its store's part.
+pub fn held(path: &str) -> String {
+    inside(path).unwrap_or_else(|| path.to_owned())
 }
 
 pub fn path(names: &[String]) -> Result<Path, Condition> {

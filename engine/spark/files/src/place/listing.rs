@@ -84,7 +84,7 @@ pub async fn find(
         .paths
         .iter()
         .enumerate()
-        .flat_map(|(number, path)| std::iter::repeat(number).zip(glob::expand(path)));
+        .flat_map(|(number, path)| std::iter::repeat(number).zip(glob::expand(&address::held(path))));
     let (numbers, alternatives): (Vec<usize>, Vec<String>) = alternatives.unzip();
     for written in alternatives {
         let address = Address::parse(&written)?;

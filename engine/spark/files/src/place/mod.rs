@@ -5,7 +5,7 @@ mod glob;
 mod listing;
 mod types;
 
-pub use address::Address;
+pub use address::{Address, held};
 pub use listing::{Found, Listing, StrayDirectories, exists, find, no_path, store};
 pub use types::value as partition_value;
 

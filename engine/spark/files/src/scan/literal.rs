@@ -176,6 +176,7 @@ impl Reader<'_> {
             },
             spellings: Vec::new(),
             has_splits: titles == 0,
+            is_of_tasks: !self.found.files.iter().any(|(file, _)| is_foreign(file.location.as_ref())),
             is_trial: false,
         })
     }

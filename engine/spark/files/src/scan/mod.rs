@@ -68,10 +68,11 @@ pub enum Kind {
 }
 
 impl Kind {
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Parquet,
         Self::Typed(Typed::Orc),
         Self::Typed(Typed::Avro),
+        Self::Typed(Typed::Arrow),
         Self::Csv,
         Self::Json,
         Self::Text,
@@ -97,6 +98,7 @@ impl Kind {
             Self::Text => "text",
             Self::Typed(Typed::Orc) => "orc",
             Self::Typed(Typed::Avro) => "avro",
+            Self::Typed(Typed::Arrow) => "arrow",
             Self::Typed(Typed::BinaryFile) => "binaryfile",
             Self::Excel => "excel",
             Self::Records(RecordFormat::Xml) => "xml",
@@ -231,7 +233,7 @@ pub async fn read_found(
     let has_no_columns = match kind {
         Kind::Text => false,
         Kind::Records(RecordFormat::HiveText) => true,
-        Kind::Parquet | Kind::Typed(Typed::Orc | Typed::Avro) => {
+        Kind::Parquet | Kind::Typed(Typed::Orc | Typed::Avro | Typed::Arrow) => {
             found.files.iter().all(|(file, _)| file.size == 0)
         }
         _ => found.files.is_empty(),
@@ -318,7 +320,8 @@ impl Reader<'_> {
         if let (Typed::BinaryFile, Some((file, _))) = (format, self.found.files.first()) {
             return format.columns(store, file, options).await;
         }
-        let merges = format == Typed::Orc && self.files.flag("spark.sql.orc.mergeSchema", false);
+        let merges = format == Typed::Arrow
+            || format == Typed::Orc && self.files.flag("spark.sql.orc.mergeSchema", false);
         self.stored_columns(merges, |file| format.columns(Arc::clone(&store), file, options).boxed()).await
     }
 

@@ -45,6 +45,7 @@ pub fn check_types(columns: &[Field], kind: Kind, is_write: bool) -> Result<(), 
 fn is_possible(data_type: &DataType, kind: Kind, is_write: bool) -> bool {
     let is_nested = |data_type: &DataType| is_possible(data_type, kind, is_write);
     match data_type {
+        _ if kind == Kind::Typed(Typed::Arrow) => true,
         DataType::Null => matches!(kind, Kind::Json | Kind::Parquet),
         DataType::Variant => matches!(kind, Kind::Parquet | Kind::Json),
         DataType::CalendarInterval | DataType::Time { .. } => false,

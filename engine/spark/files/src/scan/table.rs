@@ -37,6 +37,7 @@ use firesteel_macros::outline_futures;
 use firesteel_operators::ROW_BITS;
 use firesteel_operators::file_lists::FileList;
 use firesteel_operators::{PARTITION_COLUMN, PrunableFiles, SPLIT_COLUMN};
+use firesteel_sources::address::shown;
 use firesteel_sources::file_counts::{self, ScannedFiles};
 use firesteel_sources::files::source::{FileReader, ReaderSource};
 use firesteel_sources::invalid_utf8;
@@ -276,13 +277,12 @@ impl FilesTable {
     }
 
     fn address(&self, file: &ObjectMeta) -> String {
-        format!("{}{}", self.found.store.as_str(), file.location)
+        shown(self.found.store.as_ref(), file.location.as_ref())
     }
 
     /// `_metadata.file_path`
     fn file_path(&self, file: &ObjectMeta) -> String {
-        let store = self.found.store.as_str().replacen("file:///", "file:/", 1);
-        store + &uri_path(file.location.as_ref())
+        shown(self.found.store.as_ref(), &uri_path(file.location.as_ref())).replacen("file:///", "file:/", 1)
     }
 
     /// The value of [`FILE`].

@@ -56,10 +56,12 @@ impl FileReader for Format {
         }
     }
 
-    /// Whether a part of a file can be read without the others: lines, or stripes.
+    /// Whether a part of a file can be read without the others: lines, stripes or batches.
     fn has_splits(&self) -> bool {
         let are_lines = match self {
-            Self::Typed(format, options) => *format == Typed::Orc && options.row_masks.is_empty(),
+            Self::Typed(format, options) => {
+                matches!(format, Typed::Orc | Typed::Arrow) && options.row_masks.is_empty()
+            }
             Self::Records(options) | Self::XmlTypes(options) => {
                 !options.is_xml() && options.header_lines <= 1 && options.footer_lines == 0
             }
@@ -83,9 +85,9 @@ impl FileReader for Format {
 
     fn expected_reads(&self, split: Range<u64>) -> Vec<Range<u64>> {
         match self {
-            Self::Typed(Typed::Orc | Typed::BinaryFile, _) | Self::Excel(_) | Self::ExcelColumns(_) => {
-                Vec::new()
-            }
+            Self::Typed(Typed::Orc | Typed::Arrow | Typed::BinaryFile, _)
+            | Self::Excel(_)
+            | Self::ExcelColumns(_) => Vec::new(),
             _ => blocks::expected_reads(split),
         }
     }

@@ -7,9 +7,10 @@ use crate::records::RecordOptions;
 use crate::scan::Kind;
 use crate::text::Charset;
 use crate::typed::Typed;
-use crate::{Files, avro, orc};
+use crate::{Files, avro, ipc, orc};
 use arrow::array::AsArray;
 use arrow::datatypes::DataType as ArrowType;
+use arrow::ipc::CompressionType;
 use arrow::record_batch::RecordBatch;
 use arrow_avro::compression::CompressionCodec;
 use arrow_avro::schema::{AVRO_NAME_METADATA_KEY, AVRO_NAMESPACE_METADATA_KEY};
@@ -52,6 +53,10 @@ pub enum Encoding {
         names: HashMap<String, String>,
         /// The option `avroSchema`.
         given: Option<String>,
+    },
+    Arrow {
+        codec: Codec,
+        schema: String,
     },
     Csv {
         codec: Codec,
@@ -97,12 +102,13 @@ impl Codec {
         };
         let (is_text, has_columns) = (
             matches!(kind, Kind::Csv | Kind::Json | Kind::Text | Kind::Records(_)),
-            matches!(kind, Kind::Parquet | Kind::Typed(Typed::Orc)),
+            matches!(kind, Kind::Parquet | Kind::Typed(Typed::Orc | Typed::Arrow)),
         );
         let named = either(options, &["compression", "codec", "parquet.compression", "orc.compress"])
             .or(session.map(String::as_str));
         let default = match kind {
             Kind::Typed(Typed::Orc) => "zstd",
+            Kind::Typed(Typed::Arrow) => "lz4",
             _ if is_text => "none",
             _ => "snappy",
         };
@@ -181,6 +187,15 @@ impl Codec {
         }
     }
 
+    fn of_arrow(self) -> Result<Option<CompressionType>, Condition> {
+        match self {
+            Self::None => Ok(None),
+            Self::Lz4 => Ok(Some(CompressionType::LZ4_FRAME)),
+            Self::Zstd => Ok(Some(CompressionType::ZSTD)),
+            _ => Err(options::invalid("the compression of Arrow files is lz4, zstd or none")),
+        }
+    }
+
     pub fn of_parquet(self) -> Compression {
         match self {
             Self::None | Self::Bzip2 => Compression::UNCOMPRESSED,
@@ -228,6 +243,10 @@ impl Encoding {
                     .transpose()?;
                 Self::Avro { codec, schema: DataType::Struct(columns).json(), names: names.collect(), given }
             }
+            Kind::Typed(Typed::Arrow) => {
+                codec.of_arrow()?;
+                Self::Arrow { codec, schema: DataType::Struct(columns).json() }
+            }
             Kind::Typed(Typed::BinaryFile) => return Err(Condition::unsupported("writing as binaryFile")),
             Kind::Excel => return Err(crate::excel::no_writing()),
             Kind::Csv => Self::Csv {
@@ -260,6 +279,7 @@ impl Encoding {
             Self::Orc { codec: Codec::None, .. } => ".orc".to_owned(),
             Self::Orc { codec, .. } => format!(".{:?}.orc", codec.of_orc()).to_lowercase(),
             Self::Avro { .. } => ".avro".to_owned(),
+            Self::Arrow { .. } => ".arrow".to_owned(),
             Self::Csv { codec, writing, .. } => {
                 format!(".{}{}", writing.extension.as_deref().unwrap_or("csv"), codec.extension())
             }
@@ -300,6 +320,13 @@ impl Encoding {
                 let writer = Box::new(avro::Writer::new(&schema, codec.of_avro(), &mut pending)?);
                 return Ok(OpenFile::Avro { writer, pending, output: Box::new(output) });
             }
+            Self::Arrow { codec, schema } => {
+                let writer = ipc::Writer::new(
+                    &crate::scan::arrow(&columns(schema)?),
+                    codec.of_arrow().map_err(raised)?,
+                )?;
+                return Ok(OpenFile::Arrow { writer: Box::new(writer), output: Box::new(output) });
+            }
             Self::Parquet { codec, schema, layout } => {
                 let writer = parquet::Writer::new(
                     output,
@@ -334,6 +361,7 @@ impl Encoding {
 pub enum OpenFile {
     Orc { writer: Box<orc::Writer>, pending: Vec<u8>, output: Box<BufWriter> },
     Avro { writer: Box<avro::Writer>, pending: Vec<u8>, output: Box<BufWriter> },
+    Arrow { writer: Box<ipc::Writer>, output: Box<BufWriter> },
     Parquet(Box<parquet::Writer>),
     Text(Box<TextFile>),
 }
@@ -372,6 +400,7 @@ impl OpenFile {
                 writer.write(rows, pending)?;
                 Ok(output.write_all(&std::mem::take(pending)).await?)
             }
+            Self::Arrow { writer, output } => Ok(output.write_all(&writer.write(rows)?).await?),
             Self::Text(file) => {
                 let TextFile { pending, columns, encoding, .. } = file.as_mut();
                 match encoding {
@@ -399,6 +428,7 @@ impl OpenFile {
                 (output, pending)
             }
             Self::Avro { pending, output, .. } => (output, pending),
+            Self::Arrow { writer, output } => (output, writer.close()?),
             Self::Text(mut file) => {
                 if let Encoding::Records { options, .. } = &file.encoding {
                     file.pending.push_str(&options.footer());

@@ -1,7 +1,6 @@
 //! Small files, read as Spark reads them: `record.py` has asked it.
 
 mod columnar;
-mod keys;
 mod literal;
 mod misread;
 mod read;

@@ -44,10 +44,6 @@ impl SparkFormat for Delta {
         }
     }
 
-    fn change_feed_options(&self) -> &'static [&'static str] {
-        &["readchangefeed", "startingversion", "startingtimestamp", "endingversion", "endingtimestamp"]
-    }
-
     async fn read_changes(
         &self,
         table: &Arc<dyn LakeTable>,

@@ -59,11 +59,6 @@ pub trait SparkFormat: LakeFormat {
         Ok(())
     }
 
-    /// The options that [`Self::read_changes`] takes in the default dialect.
-    fn change_feed_options(&self) -> &'static [&'static str] {
-        &[]
-    }
-
     /// `None` unless the options ask for the change feed.
     async fn read_changes(
         &self,

@@ -8,10 +8,10 @@ use super::constraints::constraints;
 use super::state_output::{ComputedColumns, across_operators, has_filtered_output};
 use crate::lower::has_subquery;
 use crate::markers::without_marker;
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::NullHandling;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
-use datafusion::functions_nested::expr_fn::array_length;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{
     EmptyRelation, Expr, Filter, Join, JoinType, LogicalPlan, LogicalPlanBuilder, Unnest, lit,
@@ -24,7 +24,7 @@ use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{Optimizer, OptimizerContext};
 use datafusion::physical_plan::ExecutionPlan;
 use firesteel_operators::{Numbering, PlansItself, UnreadSteps, step_as};
-use firesteel_spark_functions::own_arguments;
+use firesteel_spark_functions::{own_arguments, own_call};
 use firesteel_spark_python::Work;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -255,8 +255,9 @@ fn implied_by(unnest: &Unnest) -> Option<Expr> {
         ["with_positions", "map_entries_of"].into_iter().find_map(|name| own_arguments(&list, name)?.first());
 
     let is_of_a_column = wrapped.unwrap_or(&list).try_as_col().is_some();
-    let length = array_length(Expr::from(below.schema.qualified_field(*index)));
-    (is_of_a_column && unnest.options.null_handling == NullHandling::Drop).then(|| length.gt(lit(0_u64)))
+    let length =
+        own_call("array_size", &DataType::Int32, [Expr::from(below.schema.qualified_field(*index))]).ok()?;
+    (is_of_a_column && unnest.options.null_handling == NullHandling::Drop).then(|| length.gt(lit(0)))
 }
 
 /// The conditions of the filters that rows have passed, as far as only projections have come since.

@@ -9,6 +9,7 @@ use super::{Definition, Locals, Table, TableName, views};
 use crate::connector::ReadRequest;
 use crate::context::StatementContext;
 use crate::errors::{invalid_plan, of_engine};
+use crate::file_literal;
 use crate::ml::InSession;
 use crate::session::Registered;
 use crate::session_cache::{FrameCaches, Subject};
@@ -112,7 +113,9 @@ impl ResolverContext for Names<'_> {
         let rows = match &relation.node {
             Node::Table { name, options } => return self.table(name, options),
             Node::Read { format: None, options, paths, .. } if options.contains_key(FILE_LITERAL) => {
-                self.read(&crate::file_literal::with_format(cx, options, paths)?.into())?
+                let read =
+                    file_literal::with_format(cx, options, paths).and_then(|read| self.read(&read.into()));
+                read.map_err(file_literal::with_similar_name)?
             }
             Node::Read { format: Some(format), schema, options, paths }
                 if let Some(source) = cx.session.registered(Registered::Source, format) =>

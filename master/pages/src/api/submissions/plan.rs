@@ -175,7 +175,9 @@ mod tests {
         );
         assert_eq!(spec.executor, Resources::new(2, 2048));
         assert!(spec.supervise);
-        assert_eq!(spec.conf.keys().collect::<Vec<_>>(), ["datafusion.execution.batch_size"], "{spec:?}");
+        let travelling =
+            ["datafusion.execution.batch_size", "firesteel.sql.dialect", "spark.eventLog.enabled"];
+        assert_eq!(spec.conf.keys().collect::<Vec<_>>(), travelling, "{spec:?}");
 
         let both = [(SCRIPT, "SELECT 1"), ("spark.cores.max", "8"), ("spark.executor.instances", "3")];
         assert_eq!(planned("x.sql", &both).unwrap().spec.executor_target(), 3);

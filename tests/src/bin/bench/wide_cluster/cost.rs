@@ -24,9 +24,9 @@ pub struct Cost {
 
 impl Cost {
     /// Runs a script in cluster mode, and also returns its result as CSV.
-    pub fn of(hosts: &Hosts, shape: Shape, dialect: &str, script: &str, args: &Args) -> (Self, String) {
+    pub fn of(hosts: &Hosts, shape: Shape, script: &str, args: &Args) -> (Self, String) {
         let cluster = &hosts.cluster;
-        let mut submit = cluster.submit(["--deploy-mode=cluster", "-q", "-o", "csv", "--dialect", dialect]);
+        let mut submit = cluster.submit(["--deploy-mode=cluster", "-q", "-o", "csv"]);
         submit.arg(format!("--num-executors={}", shape.hosts));
         submit.arg(format!("--executor-cores={}", shape.cores));
         submit.args(args.conf.iter().map(|setting| format!("--conf={setting}")));

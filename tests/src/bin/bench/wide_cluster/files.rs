@@ -3,7 +3,8 @@
 use super::WIDE;
 use super::cost::Cost;
 use crate::Args;
-use firesteel_tests::hosts::{link_copies, parquet_files, run_locally};
+use firesteel_tests::hosts::{link_copies, parquet_files, write_parquet};
+use firesteel_tests::suite::parquet_view;
 
 pub fn run(args: &Args) {
     println!("== wide-cluster: files, on {} cores", WIDE.name());
@@ -15,28 +16,17 @@ pub fn run(args: &Args) {
 fn many_inputs(args: &Args, files: u64, rows_per_file: u64, scans: u64) {
     let hosts = WIDE.start();
     let original = hosts.cluster.dir().join("original.parquet");
-    run_locally(&format!(
-        "COPY (SELECT value AS id, md5(CAST(value AS VARCHAR)) AS name FROM range({rows_per_file}))
-         TO '{}' OPTIONS (compression uncompressed, dictionary_enabled false)",
-        original.display()
-    ));
+    write_parquet(&format!("SELECT id, md5(string(id)) AS name FROM range({rows_per_file})"), &original);
     let directory = hosts.cluster.dir().join("t");
     link_copies(&original, &directory, files);
 
     let scan = |number| format!("SELECT id + {number} AS id FROM t WHERE id > -1 - {number}");
     let union = Vec::from_iter((0..scans).map(scan)).join(" UNION ALL ");
     let query = format!("SELECT count(*) AS n FROM ({union}) u WHERE id % 7 < 7");
-    let directory = directory.display();
-    let tables = [
-        ("spark", format!("CREATE TEMPORARY VIEW t USING parquet OPTIONS (path '{directory}')")),
-        ("firesteel", format!("CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION '{directory}/'")),
-    ];
     let file_kb = std::fs::metadata(&original).expect("a file").len() / 1000;
-    for (dialect, table) in tables {
-        let (cost, result) = Cost::of(&hosts, WIDE, dialect, &format!("{table};\n{query}"), args);
-        assert!(result.ends_with(&format!("n\n{}\n", files * rows_per_file * scans)), "{result}");
-        println!("  {files} files of {file_kb} kB, {scans} scans, {dialect}: {cost}");
-    }
+    let (cost, result) = Cost::of(&hosts, WIDE, &(parquet_view("t", &directory) + &query), args);
+    assert!(result.ends_with(&format!("n\n{}\n", files * rows_per_file * scans)), "{result}");
+    println!("  {files} files of {file_kb} kB, {scans} scans: {cost}");
 }
 
 fn few_outputs(args: &Args) {
@@ -47,6 +37,6 @@ fn few_outputs(args: &Args) {
          SELECT id % 90000 % 30 AS day, id % 90000 AS k, count(*) AS n FROM range(50000000) GROUP BY 1, 2",
         output.display()
     );
-    Cost::of(&hosts, WIDE, "spark", &script, args);
+    Cost::of(&hosts, WIDE, &script, args);
     println!("  90,000 rows of 30 days: {} files", parquet_files(&output));
 }

@@ -64,7 +64,7 @@ fn sparse(args: &Args) {
         let hosts = WIDE.start();
         let files = terabytes << 10;
         let script = hosts.sparse_table(ROWS_PER_FILE, files, 1 << 30) + QUERY;
-        let (cost, result) = Cost::of(&hosts, WIDE, "firesteel", &script, args);
+        let (cost, result) = Cost::of(&hosts, WIDE, &script, args);
         assert_eq!(result, format!("groups,n\n30,{}\n", files * ROWS_PER_FILE));
         println!("  {terabytes:>2} TiB: {cost}");
     }

@@ -4,7 +4,7 @@ use super::cost::Cost;
 use super::spark::{self, Standalone};
 use super::{Shape, WIDE};
 use crate::Args;
-use firesteel_tests::hosts::{Hosts, Usage, run_locally};
+use firesteel_tests::hosts::{Hosts, Usage, write_parquet};
 use firesteel_tests::programs::target_dir;
 use std::path::{Path, PathBuf};
 
@@ -48,10 +48,10 @@ pub fn run(args: &Args) {
     for _ in 0..rounds {
         for (shape, costs) in SHAPES.into_iter().zip(&mut costs) {
             let hosts = shape.start();
-            let (start, _) = Cost::of(&hosts, shape, "spark", NOTHING, args);
+            let (start, _) = Cost::of(&hosts, shape, NOTHING, args);
             for (script, costs) in scripts(&data, &hosts).iter().zip(costs) {
                 touch_free_memory();
-                let (cost, result) = Cost::of(&hosts, shape, "spark", script, args);
+                let (cost, result) = Cost::of(&hosts, shape, script, args);
                 assert!(result.ends_with(&format!("n\n{rows}\n")), "{script}: {result}");
                 costs.push(Cost { cpu_seconds: cost.cpu_seconds - start.cpu_seconds, ..cost });
             }
@@ -129,13 +129,12 @@ fn data(rows: u64) -> PathBuf {
     for file in 0..FILES {
         let first = file * rows / FILES;
         let end = first + rows / FILES;
-        run_locally(&format!(
-            "COPY (SELECT value AS id, value * 7919 % {rows} AS partner, md5(CAST(value AS VARCHAR)) AS name,
-                          encode(sha512(CAST(value AS VARCHAR)), 'base64') AS body
-                   FROM range({first}, {end}))
-             TO '{}/part-{file}.parquet' OPTIONS (max_row_group_size 131072)",
-            directory.display()
-        ));
+        let query = format!(
+            "SELECT id, id * 7919 % {rows} AS partner, md5(string(id)) AS name,
+                    base64(unhex(sha2(string(id), 512))) AS body
+             FROM range({first}, {end})"
+        );
+        write_parquet(&query, &directory.join(format!("part-{file}.parquet")));
     }
     std::fs::write(is_complete, "").expect("a file");
     directory

@@ -19,13 +19,11 @@ pub mod inferred;
 pub mod lambda_variables;
 pub mod null_peers;
 pub mod null_safe;
-mod nvl;
 pub mod offsets;
 pub mod ordered_scans;
 pub mod orders;
 pub mod own_aggregates;
 pub mod projections;
-mod promised;
 pub mod repeated_keys;
 pub mod safe_filters;
 pub mod same_names;
@@ -52,14 +50,11 @@ pub type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
 
 /// The functions that these rules put into plans: for every process that runs them, too.
 pub fn with_functions(mut builder: SessionStateBuilder) -> SessionStateBuilder {
-    promised::replace(builder.scalar_functions().get_or_insert_default());
     own_aggregates::replace(builder.aggregate_functions().get_or_insert_default());
     builder.scalar_functions().get_or_insert_default().extend(
-        arithmetic::functions().chain(casts::functions()).chain([
-            LazyKind::Case.function(),
-            hidden_values::function(),
-            nvl::function(),
-        ]),
+        arithmetic::functions()
+            .chain(casts::functions())
+            .chain([LazyKind::Case.function(), hidden_values::function()]),
     );
     builder
 }

@@ -3,7 +3,6 @@
 //! - It intersects and subtracts two `IN` lists of one value by how their items are written, and forgets NULL (apache/datafusion#24246).
 //! - It takes `-a` for the bitwise `NOT a`, and `a ^ a` for 0 where `a` is NULL.
 //! - It takes `a % 1` for 0 where `a` is a decimal.
-//! - It takes `array_has` of a written array for `IN`, which is NULL where the array has a NULL.
 //! - It takes `s ~ '.*'` for `s IS NOT NULL`, and cancels `power` against `log` whatever the base.
 //! - It fails for a cast of a constant that another constant keeps from being evaluated.
 //! - It compares the argument of `floor` or of a year with two bounds: also a random one, and also with bounds that no timestamp has.
@@ -58,7 +57,7 @@ pub fn simplify_with_masks(
 /// How many equalities the simplifier may make of a condition, as far as that matters. `None` for other expressions.
 fn equalities(expr: &Expr) -> Option<usize> {
     match expr {
-        _ if is_written_list(expr) => Some(EQUALITIES_OF_A_LIST),
+        Expr::InList(_) => Some(EQUALITIES_OF_A_LIST),
         Expr::Between(_) | Expr::Like(_) => Some(1),
         Expr::Not(condition) => equalities(condition),
         Expr::BinaryExpr(BinaryExpr { op, .. }) => match op {
@@ -83,14 +82,6 @@ fn is_list(expr: &Expr) -> bool {
     }
 }
 
-/// The simplifier makes `IN` of `array_has`.
-fn is_written_list(expr: &Expr) -> bool {
-    match expr {
-        Expr::ScalarFunction(call) => call.name() == "array_has",
-        expr => matches!(expr, Expr::InList(_)),
-    }
-}
-
 /// The lists that the simplifier may find in an expression.
 struct Lists {
     /// Whatever they test may turn out to be one value: a constant, a lambda's variable, a subquery.
@@ -104,7 +95,7 @@ impl Lists {
         let mut written = 0;
         let mut counts: HashMap<&Column, usize> = HashMap::new();
         expr.apply(|part| {
-            written += usize::from(is_written_list(part));
+            written += usize::from(matches!(part, Expr::InList(_)));
             // The parts of an OR and of a NOT count by themselves.
             if !matches!(part, Expr::Not(_) | Expr::BinaryExpr(BinaryExpr { op: Operator::Or, .. }))
                 && let Some(count) = equalities(part)
@@ -125,7 +116,7 @@ impl Lists {
     }
 
     fn needs_a_mask(&self, expr: &Expr) -> bool {
-        let has_list = || expr.exists(|part| Ok(is_written_list(part))).unwrap_or(true);
+        let has_list = || expr.exists(|part| Ok(matches!(part, Expr::InList(_)))).unwrap_or(true);
         let has_column = || expr.column_refs().into_iter().any(|column| self.columns.contains(column));
         equalities(expr).is_some() && (self.written > 1 && has_list() || has_column())
     }
@@ -196,7 +187,6 @@ fn misleads(operand: &Expr, expr: &Expr) -> bool {
 
     match expr {
         Expr::ScalarFunction(call) => match call.name() {
-            "array_has" => std::ptr::eq(operand, &call.args[0]) && may_be_written_with_null(operand),
             "regexp_like" => text_of(operand) == Some(".*"),
             "power" | "log" => matches!(name_of_call(operand), "power" | "log"),
             _ => false,
@@ -263,18 +253,6 @@ fn is_misread_operator(expr: &Expr) -> bool {
             !is_integer && !right.any_column_refs()
         }
         _ => false,
-    }
-}
-
-fn may_be_written_with_null(array: &Expr) -> bool {
-    match array {
-        Expr::Column(_) => false,
-        Expr::Cast(cast) => may_be_written_with_null(&cast.expr),
-        Expr::Literal(ScalarValue::List(list), _) => list.values().logical_null_count() > 0,
-        Expr::ScalarFunction(call) if call.name() == "make_array" => {
-            call.args.iter().any(|item| item.as_literal().is_none_or(ScalarValue::is_null))
-        }
-        _ => true,
     }
 }
 

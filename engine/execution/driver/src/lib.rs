@@ -1,0 +1,45 @@
+//! The driver: takes plans, runs them on the application's executors or in one process, and writes results.
+
+pub mod allocator;
+mod application;
+mod attached;
+pub mod backend;
+pub mod cached_table;
+pub mod cluster;
+mod commit;
+pub mod console;
+pub mod error;
+pub mod fair_pools;
+pub mod filters;
+pub mod fleet;
+pub mod held_rows;
+pub mod jobs;
+pub mod kept;
+mod kept_places;
+pub mod launch;
+pub mod link;
+pub mod local;
+pub mod local_link;
+mod measure;
+pub mod metering;
+pub mod mode;
+pub mod output;
+pub mod pipelined;
+pub mod planning;
+mod prelude;
+pub mod prepare;
+pub mod progress;
+pub mod query_output;
+mod query_rows;
+pub mod reach;
+mod regrouping;
+mod runs;
+mod session;
+pub mod shell;
+pub mod stages;
+pub mod writes;
+
+pub use application::{DriverEnd, DriverError, interruption, run, terminated, wait_for_stop};
+pub use attached::Attached;
+pub use query_rows::QueryRows;
+pub use session::DriverSession;
