@@ -36,7 +36,7 @@ pub fn run(args: &Args) {
         for (number, (found, expected)) in workload.numbers.iter().zip(results) {
             assert!(are_alike(found, expected), "q{number} has other rows as a DataFrame");
         }
-        sql.note(round, workload.per_query(&job_millis(&for_sql)));
+        sql.note(round, workload.of_jobs(job_millis(&for_sql)));
         jobs.note(round, job_millis(&cluster).split_off(1));
         let last_line = found.run.stdout.lines().last().unwrap_or_default();
         in_python.note(round, serde_json::from_str(last_line).expect("milliseconds"));

@@ -68,17 +68,18 @@ impl<'a> Side<'a> {
 
     pub fn note(&mut self, round: usize, workload: &Workload, Finished { run, processor_millis }: Finished) {
         self.processor.note(round, processor_millis);
-        let statements = match &self.place {
-            Place::Cluster(cluster, _) => job_millis(cluster),
+        let millis = match &self.place {
+            Place::Cluster(cluster, _) => workload.of_jobs(job_millis(cluster)),
             Place::Process(_) => {
-                serde_json::from_str(run.stderr.lines().last().unwrap_or_default()).expect("timings")
+                let timings = run.stderr.lines().last().unwrap_or_default();
+                workload.of_statements(&serde_json::from_str::<Vec<f64>>(timings).expect("timings"))
             }
             Place::DuckDb(_) => return self.note_answers(round, &run.stdout),
         };
-        self.wall.note(round, workload.per_query(&statements));
+        self.wall.note(round, millis);
         self.results = csv::results(&run.stdout, "").into_iter().skip(1).map(csv::parse).collect();
         if let Some(watcher) = self.watcher.take() {
-            self.flows = workload.per_query(&watcher.join().expect("the application is watched"));
+            self.flows = workload.of_jobs(watcher.join().expect("the application is watched"));
         }
     }
 

@@ -49,8 +49,14 @@ impl Workload {
         path
     }
 
+    /// From the figures of the script's jobs. The first is the warm-up, and views and waits have none.
+    pub fn of_jobs<T>(&self, mut jobs: Vec<T>) -> Vec<T> {
+        assert_eq!(jobs.len(), 1 + self.texts.len(), "one job per query");
+        jobs.split_off(1)
+    }
+
     /// From the figures of the script's statements. A text may hold several (a view made, used and dropped), which are added.
-    pub fn per_query<T: Copy + Sum>(&self, statements: &[T]) -> Vec<T> {
+    pub fn of_statements<T: Copy + Sum>(&self, statements: &[T]) -> Vec<T> {
         let mut left = statements[self.setup.matches(';').count()..].iter();
         let mut of = |text: &String| {
             let count = text.split(';').filter(|statement| !statement.trim().is_empty()).count();
@@ -58,7 +64,7 @@ impl Workload {
             left.by_ref().skip(1).take(count).copied().sum()
         };
         let figures = self.texts.iter().map(&mut of).collect();
-        assert_eq!(left.len(), 1, "one job per statement");
+        assert_eq!(left.len(), 1, "one figure per statement");
         figures
     }
 }
