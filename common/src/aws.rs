@@ -114,8 +114,8 @@ impl StoreSettings {
         keys(|names| self.given_option(names))
     }
 
-    /// AWS's default chain, in the order of its SDK for Java. Earlier releases signed everything with the keys of S3A, so
-    /// these stand before the machine's role.
+    /// AWS's default chain, in the order of its SDK for Java. S3A's keys stand before the machine's role,
+    /// so that a team with one pair of keys need not give it twice.
     fn default_chain(&self) -> Result<LoginChain, String> {
         if let Some(keys) = self.general_keys()? {
             return Ok(LoginChain::named(vec![keys]));
@@ -168,7 +168,6 @@ impl StoreSettings {
         }
 
         let mut chain = LoginChain::named(Vec::new());
-        let mut last_resort = None;
         for class in providers.split_terminator(',').map(str::trim) {
             let (package, name) = class.rsplit_once('.').unwrap_or_default();
             let is_known = PACKAGES.iter().any(|known| package.contains(known));
@@ -177,8 +176,7 @@ impl StoreSettings {
                 chain.may_be_anonymous = true;
                 break;
             } else if is(&["TemporaryAWS"]) && self.option(&TOKEN).is_none() {
-                // S3A passes over it. Earlier releases signed with these keys.
-                last_resort = self.s3_keys()?;
+                // Without a token, S3A goes on to the next provider.
             } else if is(&["SimpleAWS", "TemporaryAWS"]) {
                 chain.sources.extend(self.s3_keys()?);
             } else if is(&["EnvironmentVariable"]) {
@@ -209,7 +207,6 @@ impl StoreSettings {
             }
         }
 
-        chain.sources.extend(last_resort);
         if chain.sources.is_empty() && !chain.may_be_anonymous {
             return Err(format!(
                 "{PROVIDERS} names only providers whose keys are not given: fs.s3a.access.key and secret.key, or \

@@ -82,7 +82,6 @@ pub fn specification(
         said.key.starts_with("firesteel.")
             || settings::find(&said.key).is_some()
             || pyspark::our_name(&said.key).is_some()
-            || crate::store_sources::catalog_of(&said.key).is_some()
     });
     let fixed = [(&settings::DEPLOY_MODE.about, "cluster"), (&settings::SUPERVISE.about, "false")];
     let fixed = fixed.map(|(about, value)| Property::of(about.name, value)).to_vec();

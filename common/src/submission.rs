@@ -179,15 +179,6 @@ fn sorted(layers: &[Vec<Property>]) -> (Layers, BTreeMap<String, Property>) {
         }
         sorted.layers.insert(0, deciding);
     }
-
-    let conf = travelling.iter().map(|(key, property)| (key.clone(), property.value.clone())).collect();
-    for (key, value) in store_sources::from_catalogs(&conf) {
-        travelling.entry(key.clone()).or_insert(Property {
-            key,
-            value,
-            origin: "a catalog's settings".to_owned(),
-        });
-    }
     (sorted, travelling)
 }
 

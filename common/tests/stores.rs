@@ -5,7 +5,7 @@ use firesteel_common::hadoop::keytab::{self, InvalidKeytab};
 use firesteel_common::hadoop::{StoreAddress, StoreSettings};
 use firesteel_common::pyspark::translated;
 use firesteel_common::settings::STORE;
-use firesteel_common::{machine_identity, store_sources};
+use firesteel_common::machine_identity;
 use std::collections::BTreeMap;
 
 fn pairs(settings: &str) -> impl Iterator<Item = (&str, &str)> {
@@ -113,7 +113,7 @@ fn the_providers_that_are_named_are_asked_in_their_order() {
         ),
         (
             "org.apache.hadoop.fs.s3a.TemporaryAWSCredentialsProvider,com.amazonaws.auth.ContainerCredentialsProvider",
-            &["the container's role", "of_s3a"],
+            &["the container's role"],
         ),
         ("com.amazonaws.auth.WebIdentityTokenFileCredentialsProvider", &["the web identity"]),
         ("com.amazonaws.auth.DefaultAWSCredentialsProviderChain", &["general"]),
@@ -162,20 +162,6 @@ fn the_region_is_taken_from_an_endpoint_of_aws() {
 
     let store = bucket("aws_region=us-west-2 fs.s3a.endpoint=s3.eu-west-1.amazonaws.com");
     assert_eq!((store.s3_region(), store.general_region()), (Some("eu-west-1"), Some("us-west-2")));
-}
-
-#[test]
-fn a_catalog_fills_in_only_what_nothing_else_says() {
-    let from = |more: &str| {
-        let catalog = "spark.sql.catalog.c.s3.access-key-id=lake spark.sql.catalog.c.s3.endpoint=there";
-        let conf = pairs(catalog).chain(pairs(more)).map(|(key, value)| (key.to_owned(), value.to_owned()));
-        Vec::from_iter(store_sources::from_catalogs(&conf.collect()).into_iter().map(|(_, value)| value))
-    };
-
-    assert_eq!(from(""), ["lake", "https://there"]);
-    assert_eq!(from("firesteel.store.aws_endpoint_url=here"), ["lake"]);
-    assert!(from("firesteel.store.aws_access_key_id=other").is_empty());
-    assert!(from(&format!("{STORE}{}=team", aws::PROFILE)).is_empty());
 }
 
 #[test]

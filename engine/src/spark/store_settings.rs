@@ -36,10 +36,6 @@ impl Submitted {
         for key in Vec::from_iter(overruled.filter(|key| self.conf.contains_key(key))) {
             said.entry(key).or_default();
         }
-        if said.keys().any(|key| store_sources::catalog_of(key).is_some()) {
-            let all = self.conf.clone().into_iter().chain(said.clone()).collect();
-            said.extend(store_sources::from_catalogs(&all));
-        }
         said
     }
 }
