@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import copy
 import functools
+import threading
 from typing import Any
 
 from pyspark.sql.connect.client.core import ChannelBuilder, SparkConnectClient
 from pyspark.sql.connect.session import SparkSession
 
-from firesteel import query_threads
-
 QUERY_HEADER = "firesteel-query"
+
+#: Its `query` names the session of the script's `spark` on the thread that calls a query's function.
+_thread = threading.local()
 
 
 class QueryClient(SparkConnectClient):  # type: ignore[misc]
@@ -47,7 +49,7 @@ class QuerySession(SparkSession):  # type: ignore[misc]
 
 def enter(script: Any, run_id: str) -> QuerySession:
     """Makes this thread a query's, also for calls through the script's session."""
-    query_threads.enter(f"{run_id}/script")
+    _thread.query = f"{run_id}/script"
     session = QuerySession(script, run_id)
     SparkSession._active_session.session = session
     return session
@@ -58,7 +60,7 @@ def install() -> None:
 
     @functools.wraps(plain)
     def metadata(self: Any) -> Any:
-        name = getattr(self, "query_session", None) or query_threads.current()
+        name = getattr(self, "query_session", None) or getattr(_thread, "query", None)
         return [*plain(self), (QUERY_HEADER, name)] if name else plain(self)
 
     ChannelBuilder.metadata = metadata

@@ -228,16 +228,6 @@ def run_once(stream, checkpoint, function):
     writer.start(checkpointLocation=str(checkpoint)).awaitTermination()
 
 
-def test_the_view_of_a_batch_is_read_after_its_query(spark, tmp_path):
-    spark.range(2).write.parquet(str(tmp_path / "in"))
-    run_once(stream_of(spark, tmp_path / "in"), tmp_path / "checkpoint", lambda batch, _: batch.createTempView("batch"))
-
-    assert rows(spark, "FROM batch") == [(0,), (1,)]
-    assert spark.catalog.dropTempView("batch")
-    with pytest.raises(PySparkException, match="TABLE_OR_VIEW_NOT_FOUND"):
-        spark.sql("FROM batch").collect()
-
-
 def test_named_sources_keep_their_order(spark, tmp_path):
     spark.range(2).write.parquet(str(tmp_path / "a"))
     spark.range(5, 6).write.parquet(str(tmp_path / "b"))

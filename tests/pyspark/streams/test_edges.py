@@ -6,14 +6,12 @@ With RECORD_CHECKPOINT=1, it records an archive that is missing. Add one for eac
 import contextlib
 import io
 import os
-import queue
 import re
 import shutil
 import socket
 import tarfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from multiprocessing.pool import ThreadPool
 from pathlib import Path
 
 import pandas as pd
@@ -382,7 +380,6 @@ def test_each_query_has_its_own_views_and_settings(home):
     names = spark.range(1).selectExpr("id AS value", "'zero' AS name").cache()
     found = {}
     executor = ThreadPoolExecutor(1)
-    pool = ThreadPool(1)
 
     def start(owner):
         def upsert(batch, _):
@@ -395,13 +392,10 @@ def test_each_query_has_its_own_views_and_settings(home):
             def owner_in(session):
                 return session.sql("SELECT owner FROM updates").first().owner
 
-            in_thread = queue.Queue()
-            threading.Thread(target=lambda: in_thread.put(owner_in(spark))).start()
+            with refused("TABLE_OR_VIEW_NOT_FOUND"):
+                owner_in(spark)
             found[owner] = {
-                in_thread.get(timeout=100),
-                executor.submit(owner_in, spark).result(),
-                *pool.map(owner_in, [spark, session]),
-                owner_in(spark),
+                executor.submit(owner_in, session).result(),
                 owner_in(batch._jdf.sparkSession()),
                 session.conf.get("job.owner"),
             }
@@ -410,34 +404,9 @@ def test_each_query_has_its_own_views_and_settings(home):
 
     for query in [start("orders"), start("refunds")]:
         query.awaitTermination()
-    pool.close()
     assert found == {"orders": {"orders"}, "refunds": {"refunds"}}
     assert spark.conf.get("job.owner", None) is None
-    # As in 0.3, the script finds the view that was made last.
-    assert rows(spark.table("updates").select("owner")) in ([("orders",)], [("refunds",)])
-    assert spark.catalog.dropTempView("updates") and not spark.catalog.tableExists("updates")
-
-
-def test_a_thread_leaves_its_query_only_for_later_work_of_others(home):
-    work = queue.Queue()
-    answers = queue.Queue()
-    work.put("before the thread")
-    found = []
-
-    def serve():
-        for _ in range(2):
-            work.get()
-            answers.put(spark.catalog.tableExists("of_query"))
-
-    def start_server(batch, _):
-        batch.createOrReplaceTempView("of_query")
-        threading.Thread(target=serve).start()
-        found.append(answers.get(timeout=100))
-
-    finish(ticks().writeStream.foreachBatch(start_server), home)
-    assert spark.catalog.dropTempView("of_query"), "the script has inherited it"
-    work.put("of the script")
-    assert [*found, answers.get(timeout=100)] == [True, False]
+    assert not spark.catalog.tableExists("updates")
 
 
 @pytest.mark.parametrize(("condition", "newest"), [("value < 2", 1), ("value < 3 AND at < timestamp_seconds(1)", 2)])
@@ -467,37 +436,12 @@ def test_the_scripts_session_inside_a_batch(home):
 
     def upsert(batch, _):
         spark.conf.set("job.step", "upsert")
-        batch.createOrReplaceTempView("changes")
-        spark.sql("SELECT min(value) FROM changes").createOrReplaceTempView("changes")
-        found.append((*spark.table("changes").first(), batch.sparkSession.conf.get("job.step")))
+        spark.range(0, 8, 4).toDF("value").createOrReplaceTempView("wanted")
+        found.append((*batch.join(spark.table("wanted"), "value").select("value").first(), batch.sparkSession.conf.get("job.step")))
 
     for _ in range(2):
         finish(ticks().writeStream.foreachBatch(upsert), home)
     assert (found, spark.conf.get("job.step")) == ([(0, "upsert"), (4, "upsert")], "upsert")
-
-
-def test_a_thread_works_for_its_query_after_its_end_until_another_feeds_it(home):
-    has_ended = threading.Event()
-    orders = queue.Queue()
-    found = queue.Queue()
-
-    def work():
-        has_ended.wait(100)
-        found.put(spark.catalog.tableExists("late"))
-        found.put(spark.catalog.tableExists(orders.get(timeout=100)))
-
-    def start_worker(batch, _):
-        batch.createOrReplaceTempView("late")
-        threading.Thread(target=work).start()
-
-    ticks().writeStream.foreachBatch(start_worker).trigger(once=True).start().awaitTermination()
-    for thread in threading.enumerate():
-        if thread.name.startswith("stream "):
-            thread.join(100)
-    assert spark.catalog.dropTempView("late"), "the script has inherited it"
-    has_ended.set()
-    orders.put("late")
-    assert [found.get(timeout=100), found.get(timeout=100)] == [True, False]
 
 
 @pytest.mark.parametrize("count", [20_000, 200_000])

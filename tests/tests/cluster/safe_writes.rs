@@ -90,7 +90,6 @@ fn what_an_earlier_release_ran_runs_with_a_warning() {
         "there is no table absent to replace",
         "javax.jdo.option.ConnectionURL is ignored",
         "is on the local disk, and not on fs.defaultFS",
-        "the view batch belongs to a function of foreachBatch",
     ];
     for warning in warnings {
         assert!(said.contains(warning), "no {warning} in {said}");

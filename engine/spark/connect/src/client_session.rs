@@ -22,8 +22,6 @@ const ABANDONED: Duration = Duration::from_secs(300);
 
 /// Of so many faults clients can still fetch the details.
 const FAULTS_MAX: usize = 64;
-/// Threads that a function of `foreachBatch` has started may go on writing after so many queries.
-const ENDED_QUERIES_MAX: usize = 16;
 
 /// On calls from `foreachBatch`: `RUN_ID/batch` through `batch.sparkSession`, `RUN_ID/script` through `spark`.
 const QUERY_HEADER: &str = "firesteel-query";
@@ -43,8 +41,6 @@ struct State {
     used: Option<Instant>,
     /// The sessions of `foreachBatch`, by the values of [`QUERY_HEADER`].
     of_queries: BTreeMap<String, Arc<Session>>,
-    /// The runs that have ended, and whose sessions are still there. The oldest comes first.
-    ended_queries: VecDeque<String>,
 }
 
 impl Deref for ClientSession {
@@ -85,26 +81,7 @@ impl ClientSession {
         state.of_queries.insert(format!("{run_id}/script"), Arc::new(script));
     }
 
-    /// Unless the function has failed, its threads keep their transaction and write id.
-    pub fn end_callbacks(&self, run_id: &str, has_failed: bool) {
-        if has_failed {
-            return self.forget_query(run_id);
-        }
-
-        let batch = self.state().of_queries.remove(&format!("{run_id}/batch"));
-        drop(batch);
-
-        let mut state = self.state();
-        state.ended_queries.push_back(run_id.to_owned());
-        if state.ended_queries.len() > ENDED_QUERIES_MAX
-            && let Some(oldest) = state.ended_queries.pop_front()
-        {
-            drop(state);
-            self.forget_query(&oldest);
-        }
-    }
-
-    fn forget_query(&self, run_id: &str) {
+    pub fn end_callbacks(&self, run_id: &str) {
         for name in ["batch", "script"] {
             // An open transaction is rolled back outside the lock.
             let ended = self.state().of_queries.remove(&format!("{run_id}/{name}"));

@@ -269,7 +269,7 @@ pub async fn next_callback(sessions: &Sessions, asked: &str) -> Result<String, C
 
     let request = next_request(&query, asked["error"].as_str()).await?;
     if request == "null" {
-        session.end_callbacks(&query.run_id, asked["error"].is_string());
+        session.end_callbacks(&query.run_id);
     }
     Ok(request)
 }

@@ -40,7 +40,6 @@ mod statements;
 mod stream_status;
 mod table_listing;
 pub mod tables;
-mod temporary_views;
 pub mod transaction;
 pub mod work;
 pub mod write_target;

@@ -7,7 +7,6 @@ use crate::engine::{Engine, EngineSession};
 use crate::extensions::{Extensions, lock};
 use crate::session_cache::SessionCache;
 use crate::settings::Settings;
-use crate::temporary_views::TemporaryViews;
 use crate::transaction::OpenTransaction;
 use datafusion::error::DataFusionError;
 use firesteel_sources::catalog::{Catalogs, DEFAULT_DATABASE, FunctionMetadata};
@@ -35,12 +34,15 @@ pub struct Session {
     state: Arc<Mutex<State>>,
     /// Inside `foreachBatch`: the query's, which gets each change too. It is locked second.
     query_state: Option<Arc<Mutex<State>>>,
-    views: TemporaryViews,
+    views: Arc<Mutex<TemporaryViews>>,
     objects: Arc<Mutex<Objects>>,
     cache: Arc<Mutex<SessionCache>>,
     outlines: Arc<Mutex<Outlines>>,
     transaction: Arc<Mutex<Option<OpenTransaction>>>,
 }
+
+/// A session's views, by their names in lower case.
+type TemporaryViews = BTreeMap<String, Arc<Table>>;
 
 /// What a session has in Python. Each kind has names of its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,7 +85,7 @@ impl Session {
             catalogs: Arc::default(),
             outlines: Arc::default(),
             transaction: Arc::default(),
-            views: TemporaryViews::default(),
+            views: Arc::default(),
             query_state: None,
             objects: Arc::default(),
             state: Arc::new(Mutex::new(State { settings: Settings::new(initial), database: None })),
@@ -99,7 +101,7 @@ impl Session {
         let copy = Self {
             catalogs: Arc::new(OnceLock::clone(&self.catalogs)),
             variables: Arc::new(VariableScope::clone(&self.variables)),
-            views: self.views.fork(),
+            views: self.copy_of_views(),
             objects: Arc::new(Mutex::new(objects)),
             ..Self::new(&self.user, Arc::clone(&self.shared), state.settings.all())
         };
@@ -115,21 +117,25 @@ impl Session {
         Self {
             state: Arc::new(Mutex::new(State { settings: settings.for_query(), database })),
             transaction: Arc::default(),
-            ..self.with_views(self.views.for_query())
+            ..self.with_views(self.copy_of_views())
         }
     }
 
     /// The script's `spark` inside a function of `foreachBatch`. The settings that it changes and the
-    /// transaction that it starts hold for the batch's writes, as in release 0.3.
+    /// transaction that it starts hold for the batch's writes too, which would otherwise silently run without them.
     pub fn inside(&self, query: &Self) -> Self {
         Self {
             query_state: Some(Arc::clone(&query.state)),
             transaction: Arc::clone(&query.transaction),
-            ..self.with_views(self.views.inside(&query.views))
+            ..self.with_views(Arc::clone(&self.views))
         }
     }
 
-    fn with_views(&self, views: TemporaryViews) -> Self {
+    fn copy_of_views(&self) -> Arc<Mutex<TemporaryViews>> {
+        Arc::new(Mutex::new(lock(&self.views).clone()))
+    }
+
+    fn with_views(&self, views: Arc<Mutex<TemporaryViews>>) -> Self {
         Self {
             user: self.user.clone(),
             shared: Arc::clone(&self.shared),
@@ -202,28 +208,23 @@ impl Session {
     }
 
     pub fn view(&self, name: &str) -> Option<Arc<Table>> {
-        self.views.get(name)
-    }
-
-    pub(crate) fn view_of_a_batch(&self, name: &str) -> Option<Arc<Table>> {
-        self.views.of_a_batch(name)
+        lock(&self.views).get(&name.to_lowercase()).cloned()
     }
 
     pub fn views(&self) -> Vec<Arc<Table>> {
-        self.views.all()
+        lock(&self.views).values().cloned().collect()
     }
 
     /// False if there is one, and it is not to be replaced.
     pub fn add_view(&self, view: Table, replace: bool) -> bool {
         let key = view.name.to_lowercase();
-        let mut views = self.views.holder(&key);
+        let mut views = lock(&self.views);
         if !replace && views.contains_key(&key) {
             return false;
         }
         let view = Arc::new(view);
         let replaced = views.insert(key, Arc::clone(&view));
         drop(views);
-        self.views.note_added(&view);
         if let Some(replaced) = replaced {
             self.cache().hand_over(&replaced, &view);
             self.uncache(replaced);
@@ -232,7 +233,7 @@ impl Session {
     }
 
     pub fn drop_view(&self, name: &str) -> bool {
-        let dropped = self.views.remove(name);
+        let dropped = lock(&self.views).remove(&name.to_lowercase());
         dropped.map(|view| self.uncache(view)).is_some()
     }
 

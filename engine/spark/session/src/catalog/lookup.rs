@@ -179,18 +179,8 @@ impl StatementContext<'_> {
         }
     }
 
-    /// For a name that is neither a view's nor a table's. In release 0.3 a query had no session of its own.
-    pub(crate) fn view_of_a_batch(&self, name: &[String]) -> Option<Arc<Table>> {
-        let [name] = name else { return None };
-        let view = self.session.view_of_a_batch(name)?;
-        self.engine.notify(format!(
-            "the view {name} belongs to a function of foreachBatch, and Spark would not find it outside that"
-        ));
-        Some(view)
-    }
-
     pub fn table(&self, name: &[String]) -> Result<Arc<Table>, Condition> {
-        self.find(name)?.or_else(|| self.view_of_a_batch(name)).ok_or_else(|| no_table(name))
+        self.find(name)?.ok_or_else(|| no_table(name))
     }
 
     /// Changes a stored table. `change` runs again if another application has changed it meanwhile, and must not wait.

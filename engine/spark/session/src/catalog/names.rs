@@ -470,8 +470,7 @@ impl<'a> Names<'a> {
         if name.len() == 1 {
             qualified = TableName { database: self.binding.database.clone(), ..qualified };
         }
-        let of_a_batch = || (!self.is_stored).then(|| self.cx.view_of_a_batch(name)).flatten();
-        Ok(self.cx.load(&qualified)?.map(Arc::new).or_else(of_a_batch))
+        Ok(self.cx.load(&qualified)?.map(Arc::new))
     }
 
     /// Notes what a name means, and returns the binding for the query of a view.
