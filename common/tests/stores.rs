@@ -3,9 +3,9 @@
 use firesteel_common::aws::{self, Source};
 use firesteel_common::hadoop::keytab::{self, InvalidKeytab};
 use firesteel_common::hadoop::{StoreAddress, StoreSettings};
+use firesteel_common::machine_identity;
 use firesteel_common::pyspark::translated;
 use firesteel_common::settings::STORE;
-use firesteel_common::machine_identity;
 use std::collections::BTreeMap;
 
 fn pairs(settings: &str) -> impl Iterator<Item = (&str, &str)> {

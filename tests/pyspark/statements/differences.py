@@ -29,7 +29,6 @@ IGNORED_PARTITIONS = "Spark silently ignores partitionBy"
 OWN_LAYOUT = "an append need not repeat its table's format and partitions"
 IGNORED_OPTION = "Spark silently ignores the option partitionOverwriteMode=dynamic, and deletes all partitions"
 OTHER_CASE = "Spark needs partitionBy in the letter case of the table"
-RAN_BEFORE = "release 0.3 ran it with right rows, so it only warns"
 MISSING = "not supported, and refused by name"
 
 DIFFERENCES = {
@@ -37,26 +36,8 @@ DIFFERENCES = {
     ("delta", "append_no_format"): Difference(f"ok | {BOTH}", OWN_LAYOUT),
     ("paimon", "alter_rename_table"): Difference(f"UNSUPPORTED_FEATURE | {OLD} | other: no table", MISSING),
     ("paimon", "replace_as_other_columns"): Difference(f"UNSUPPORTED_FEATURE | {OLD}", MISSING),
-    ("parquet", "write_to_replace_absent"): Difference(f"ok | {NEW}", RAN_BEFORE),
-    ("parquet", "replace_absent"): Difference(f"ok | {COLUMNS} | no rows", RAN_BEFORE),
-    ("delta", "write_to_replace_absent"): Difference(f"ok | {NEW}", RAN_BEFORE),
-    ("delta", "replace_absent"): Difference(f"ok | {COLUMNS} | no rows", RAN_BEFORE),
-    ("iceberg", "write_to_replace_absent"): Difference(f"ok | {NEW}", RAN_BEFORE),
-    ("iceberg", "replace_absent"): Difference(f"ok | {COLUMNS} | no rows", RAN_BEFORE),
-    ("paimon", "write_to_replace_absent"): Difference(f"ok | {NEW}", RAN_BEFORE),
-    ("paimon", "replace_absent"): Difference(f"ok | {COLUMNS} | no rows", RAN_BEFORE),
-    ("jdbc", "write_to_replace_absent"): Difference(f"ok | {NEW}", RAN_BEFORE),
-    ("jdbc", "replace_absent"): Difference(f"ok | {COLUMNS} | no rows", RAN_BEFORE),
-    ("parquet", "append_other_partitions"): Difference(f"ok | {BOTH}", RAN_BEFORE),
-    ("jdbc", "append_other_partitions"): Difference(f"ok | {BOTH}", RAN_BEFORE),
-    ("parquet", "append_other_format"): Difference(f"ok | {BOTH}", RAN_BEFORE),
-    ("delta", "append_other_format"): Difference(f"ok | {BOTH}", RAN_BEFORE),
-    ("delta", "append_parquet"): Difference(f"ok | {BOTH}", RAN_BEFORE),
-    ("parquet", "append_buckets"): Difference(f"ok | {BOTH}", RAN_BEFORE),
-    ("delta", "append_buckets"): Difference(f"ok | {BOTH}", RAN_BEFORE),
-    ("iceberg", "append_buckets"): Difference(f"ok | {BOTH}", RAN_BEFORE),
-    ("paimon", "append_buckets"): Difference(f"ok | {BOTH}", RAN_BEFORE),
-    ("jdbc", "append_buckets"): Difference(f"ok | {BOTH}", RAN_BEFORE),
+    ("parquet", "write_to_replace_absent"): Difference("TABLE_OR_VIEW_NOT_FOUND | no table", REPLACE_FILES),
+    ("parquet", "replace_absent"): Difference("TABLE_OR_VIEW_NOT_FOUND | no table", REPLACE_FILES),
     ("parquet", "write_to_replace_existing"): Difference(f"ok | {NEW}", REPLACE_FILES),
     ("parquet", "write_to_create_or_replace_absent"): Difference(f"ok | {NEW}", REPLACE_FILES),
     ("parquet", "write_to_create_or_replace_existing"): Difference(f"ok | {NEW}", REPLACE_FILES),

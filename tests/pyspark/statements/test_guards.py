@@ -22,17 +22,6 @@ def test_xml_that_nobody_could_read_is_not_written(tmp_path):
         first_session.sql("SELECT char(1) AS text").write.xml(str(tmp_path / "out"), rowTag="row")
 
 
-def test_cache_table_as_outlasts_the_view_that_it_has_read():
-    spark = first_session.newSession()
-    spark.range(2).createTempView("source")
-    spark.sql("CACHE TABLE kept AS SELECT id, uuid() FROM source")
-    spark.range(3).createOrReplaceTempView("source")
-    before = spark.table("kept").collect()
-
-    spark.catalog.dropTempView("source")
-    assert spark.table("kept").collect() == before
-
-
 def test_column_arguments_are_not_compared_as_one_column():
     one = first_session.range(1)
     other = first_session.range(2)

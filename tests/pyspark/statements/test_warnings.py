@@ -1,4 +1,4 @@
-"""What release 0.3 ran with right rows, and Spark refuses or answers with a loss. The Rust test looks for the warnings."""
+"""Statements that lose something in Spark, or whose settings change no row. The Rust test looks for the warnings."""
 
 import json
 
@@ -171,20 +171,6 @@ def test_a_replacement_changes_the_format(spark, old, new):
     spark.sql(f"DROP TABLE {name}")
     spark.sql(f"UNDROP TABLE {name}")
     assert rows(spark, f"FROM {name}") == [(1,), (2,)]
-
-
-def test_an_append_gets_the_layout_of_its_table(spark):
-    days(spark, 1).write.saveAsTable("appended", "orc", partitionBy="day")
-    days(spark, 2).write.saveAsTable("appended", "json", "append", partitionBy="id")
-    days(spark, 3).write.bucketBy(2, "id").saveAsTable("appended", mode="append")
-
-    assert rows(spark, "FROM appended") == [(10, 1), (20, 2), (30, 3)]
-    assert all("/day=" in file and file.endswith(".orc") for file in spark.table("appended").inputFiles())
-
-
-def test_replace_creates_a_table(spark):
-    days(spark, 1).writeTo("absent").using("delta").replace()
-    assert rows(spark, "FROM absent") == [(10, 1)]
 
 
 def test_a_managed_table_cannot_claim_to_be_external(spark):

@@ -74,7 +74,7 @@ fn statements_that_would_go_wrong_are_refused() {
 }
 
 #[test]
-fn what_an_earlier_release_ran_runs_with_a_warning() {
+fn what_is_lost_or_ignored_gets_a_warning() {
     let log = tempfile::NamedTempFile::new().unwrap();
     assert_passes("statements/test_warnings.py", |command| {
         command.stderr(log.reopen().unwrap());
@@ -86,8 +86,6 @@ fn what_an_earlier_release_ran_runs_with_a_warning() {
         "has removed 1 partition that got no rows (day=1). For 7 days, VERSION AS OF 'before-overwrite-",
         "forgotten has removed 2 partitions that got no rows (day=0, day=1), for good",
         "from_delta_ is now a table of parquet and has lost its history. For 7 days",
-        "leave the format out. The rows get the table's own layout",
-        "there is no table absent to replace",
         "javax.jdo.option.ConnectionURL is ignored",
         "is on the local disk, and not on fs.defaultFS",
     ];

@@ -59,7 +59,7 @@ impl Interpreter<'_> {
         }
     }
 
-    /// Spark refuses such a script. Here it has run in earlier releases.
+    /// Spark refuses such a script. Here it runs, because the list may lack the conditions of a newer Spark.
     fn warn_of_unknown_conditions(&mut self, block: &Compound) {
         let of_spark = || include_str!("conditions.txt").lines().skip(1);
         let declared = block.conditions.iter().filter(|name| !self.conditions.contains(name)).cloned();

@@ -218,10 +218,6 @@ impl SessionCache {
         true
     }
 
-    pub(crate) fn last_lookup(&self, subject: &Subject) -> Option<Arc<Binding>> {
-        self.cached.get(subject)?.last_lookup.clone()
-    }
-
     pub fn is_held_by(&mut self, subject: &Subject, checkpoint: &Arc<Rows>) {
         if let Some(cached) = self.cached.get_mut(subject) {
             cached.origin = Origin::Checkpoint(Arc::downgrade(checkpoint));

@@ -127,7 +127,7 @@ impl StatementContext<'_> {
                         return Err(Condition::unsupported("CACHE TABLE … AS with a database in the name")
                             .instead("a plain name"));
                     };
-                    self.register_view(view, self.bind(query)?.by_names_while_found(), false, false)?;
+                    self.register_view(view, self.bind(query)?.by_names(view)?, false, false)?;
                 }
                 self.table_command(CatalogCommand::CacheTable, &name)?;
                 if !lazy {

@@ -32,10 +32,9 @@ impl StatementContext<'_> {
         crate::hive_tables::resolve_format(&mut new)?;
         self.qualify_location(&mut new)?;
         if new.must_exist && self.find_stored(&new.name)?.is_none() {
-            self.engine.notify(format!(
-                "there is no table {} to replace, so it is created; Spark needs CREATE OR REPLACE for that",
-                new.name.join(".")
-            ));
+            let missing = no_table(&new.name);
+            let message = format!("{}. CREATE OR REPLACE also creates a table", missing.message);
+            return Err(Condition { message, ..missing });
         }
         if new.location.is_none() && !new.options.contains_key("path") && says_external(&new.properties) {
             self.check_marked_external(&self.qualify(&new.name)?)?;

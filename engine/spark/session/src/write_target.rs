@@ -19,28 +19,14 @@ pub struct ClaimedLayout<'a> {
     pub path: Option<&'a str>,
     pub partition_by: &'a [String],
     pub buckets: Option<&'a Buckets>,
-    pub is_stream: bool,
 }
 
 impl ClaimedLayout<'_> {
-    /// Fails if the rows would not arrive where the write says. Of a layout that the table lacks, it only warns.
     pub fn check(&self, cx: &StatementContext<'_>, table: &dyn SparkTable) -> Result<(), Condition> {
-        self.check_path(cx, table.entry()).map_err(|error| table.own_condition(error))?;
-
-        let checks = [self.check_format(cx, table.entry()), self.check_partitioning(cx, table)];
-        for error in checks.into_iter().filter_map(Result::err) {
-            // No release has written a stream, or into a lake table, under another partitioning.
-            let is_refused =
-                error.name == PARTITIONING_MISMATCH && (self.is_stream || cx.is_versioned(table.entry()));
-            if is_refused || error.state != MISMATCH_SQLSTATE {
-                return Err(table.own_condition(error));
-            }
-            cx.engine.notify(format!(
-                "{}. The rows get the table's own layout; Spark would refuse them",
-                error.message
-            ));
-        }
-        Ok(())
+        self.check_format(cx, table.entry())
+            .and_then(|()| self.check_path(cx, table.entry()))
+            .and_then(|()| self.check_partitioning(cx, table))
+            .map_err(|error| table.own_condition(error))
     }
 
     fn check_format(&self, cx: &StatementContext<'_>, table: &Table) -> Result<(), Condition> {

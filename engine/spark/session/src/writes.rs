@@ -140,7 +140,6 @@ impl StatementContext<'_> {
             path: path.as_deref(),
             partition_by: &new.partition_by,
             buckets: new.buckets.as_ref(),
-            is_stream: false,
         };
         layout.check(self, table.as_ref())?;
 

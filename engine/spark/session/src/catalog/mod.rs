@@ -197,8 +197,8 @@ impl ApplicationCatalog {
 
     /// Notes that the application creates this table, view or database. False if it has done so before.
     ///
-    /// Scripts that were written when views, external tables and empty databases ended with their application declare them on each
-    /// run. So an application's first declaration may repeat what is stored.
+    /// Without Hive, Spark's catalog ends with its application, so scripts declare their views, external tables
+    /// and databases on each run. An application's first declaration may therefore repeat what is stored.
     pub fn declare(&self, full_name: &str) -> bool {
         self.declared.lock().unwrap_or_else(PoisonError::into_inner).insert(full_name.to_lowercase())
     }

@@ -43,8 +43,6 @@ pub struct View {
     pub query: BoundQuery,
     /// Whether each reader binds its names anew. Otherwise a DataFrame may replace a view that it reads.
     pub(crate) is_by_names: bool,
-    /// What its names meant at first, for when they are gone.
-    fallback: Option<Arc<Binding>>,
     pub schema: Vec<Field>,
 }
 
@@ -58,12 +56,6 @@ impl View {
         let query = BoundQuery { binding: self.query.binding.unbound(), ..self.query };
         Ok(Self { query, is_by_names: true, ..self })
     }
-
-    /// For `CACHE TABLE … AS`. Scripts for release 0.3 may drop what it has read, and go on using it.
-    pub(crate) fn by_names_while_found(self) -> Self {
-        let query = BoundQuery { binding: self.query.binding.unbound(), ..self.query };
-        Self { query, is_by_names: true, fallback: Some(self.query.binding), ..self }
-    }
 }
 
 impl StatementContext<'_> {
@@ -73,7 +65,7 @@ impl StatementContext<'_> {
         let resolved = self.analyze(|cx| Names::with(cx, Arc::clone(&binding)).resolve(&relation))?;
         self.session.outlines().insert(binding.id, &resolved);
         let query = BoundQuery { relation: Arc::new(relation), binding };
-        Ok(View { query, is_by_names: false, fallback: None, schema: resolved.rows.fields() })
+        Ok(View { query, is_by_names: false, schema: resolved.rows.fields() })
     }
 }
 
@@ -422,32 +414,15 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// Changes `binding` if the view falls back on an earlier one.
     fn temporary_view(
         &self,
         table: &Table,
         view: &View,
-        binding: &mut Arc<Binding>,
+        binding: &Arc<Binding>,
         nesting: usize,
     ) -> Result<plans::Rows, Condition> {
-        let enter = |binding: &Arc<Binding>| {
-            self.enter(&BoundQuery { binding: Arc::clone(binding), ..view.query.clone() }, nesting)
-        };
-        let is_gone =
-            |error: &Condition| error.name.ends_with("NOT_FOUND") || error.name == "UNRESOLVED_ROUTINE";
-
-        let Resolved { rows, observed, .. } = match (enter(binding), &view.fallback) {
-            (Err(error), Some(first)) if is_gone(&error) => {
-                *binding = self
-                    .cx
-                    .session
-                    .cache()
-                    .last_lookup(&table.subject())
-                    .unwrap_or_else(|| Arc::clone(first));
-                enter(binding)?
-            }
-            (resolved, _) => resolved?,
-        };
+        let query = BoundQuery { binding: Arc::clone(binding), ..view.query.clone() };
+        let Resolved { rows, observed, .. } = self.enter(&query, nesting)?;
         self.observed.borrow_mut().extend(observed);
         if !view.is_by_names {
             return Ok(rows);
@@ -583,7 +558,7 @@ impl<'a> Names<'a> {
             ))
             .instead("USING delta, or spark.sql.sources.default=delta"));
         }
-        let (schema, mut binding) = match known {
+        let (schema, binding) = match known {
             Some(known) => (known.table.schema.clone(), known.binding),
             None => (table.schema.clone(), self.bind_table(key.clone(), &table)),
         };
@@ -591,13 +566,7 @@ impl<'a> Names<'a> {
             _ if nesting > NESTING_MAX => return Err(recursive(&table.name)),
             Definition::Temporary(view) => {
                 self.uses.borrow_mut().temporary.get_or_insert_with(|| ("view", table.name.clone()));
-                let rows = self.temporary_view(&table, view, &mut binding, nesting)?;
-                self.binding
-                    .inputs()
-                    .tables
-                    .entry(key)
-                    .and_modify(|bound| bound.binding = Arc::clone(&binding));
-                rows
+                self.temporary_view(&table, view, &binding, nesting)?
             }
             Definition::Stored(catalog, metadata) => {
                 self.cx.authorize(&table, Privilege::Select)?;

@@ -84,7 +84,6 @@ impl SinkRequest {
             path: location,
             partition_by: &self.partition_by,
             buckets: None,
-            is_stream: true,
         };
         layout.check(cx, cx.open(&table).as_ref())?;
         Ok(table)
