@@ -93,12 +93,4 @@ impl ApplicationSpec {
     pub fn is_deferred(&self) -> bool {
         !self.said(&settings::START_AT).is_empty() || !self.said(&settings::START_AFTER).is_empty()
     }
-
-    /// A setting that masters without queues would pass over.
-    pub fn scheduling_setting(&self) -> Option<&str> {
-        let is_read = |key: &&str| {
-            settings::find(key).is_some_and(|setting| setting.about().reader == Reader::Scheduler)
-        };
-        self.conf.keys().map(String::as_str).find(is_read)
-    }
 }

@@ -60,10 +60,6 @@ impl Program {
         Some(self.pyspark.as_ref()?.worker_paths.get(name)?)
     }
 
-    pub fn has_worker_paths(&self) -> bool {
-        self.pyspark.as_ref().is_some_and(|script| !script.worker_paths.is_empty())
-    }
-
     /// Whether the driver downloads a file, or unpacks one of its worker. Of feature level 18.
     pub fn has_fetched_files(&self) -> bool {
         self.pyspark.as_ref().is_some_and(|script| {

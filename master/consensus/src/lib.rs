@@ -136,6 +136,9 @@ pub enum ProposeError {
     LeadershipLost,
     #[error("too much is under way: try again")]
     Busy,
+    /// The state machine takes no such commands at present.
+    #[error("{0}")]
+    NotYet(String),
     #[error("a command of {bytes} bytes is too large: the limit is {limit}")]
     TooLarge { bytes: usize, limit: usize },
     #[error("the command cannot be encoded: {0}")]

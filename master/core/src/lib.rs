@@ -87,9 +87,8 @@ pub use scheduler::{
 pub use standing::{Standing, StandingRefusal};
 pub use state::{
     ALTER_SYNC_LEVEL, Application, BASE_LEVEL, ClusterState, ELASTIC_LEVEL, EXCLUSIONS_LEVEL, Exclusion,
-    FEATURE_LEVEL, FindError, GATEWAYS_LEVEL, GRANTS_LEVEL, Hold, JARS_LEVEL, LaunchFailure, Member,
-    OWNERS_LEVEL, PYSPARK_LEVEL, QUEUES_LEVEL, Record, SESSIONS_LEVEL, SYNCS_LEVEL, TIME_LIMIT_LEVEL,
-    TimeLimit, WAREHOUSE_LEVEL, WORKER_PATHS_LEVEL, Worker,
+    FEATURE_LEVEL, FindError, GATEWAYS_LEVEL, Hold, LOWEST_WORKING_LEVEL, LaunchFailure, Member,
+    QUEUES_LEVEL, Record, TimeLimit, Worker,
 };
 pub use syncs::{ManagedSync, Source, SourceCommand, SyncRefusal};
 pub use usage::{ALL_DAYS, Days, Spent, Traffic, UsageBy, UsageRow, spent, usage};

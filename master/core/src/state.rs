@@ -28,30 +28,15 @@ pub const FEATURE_LEVEL: u32 = 18;
 pub const BASE_LEVEL: u32 = 4;
 /// From this level on every application can ask for executors while it runs, and give them back.
 pub const ELASTIC_LEVEL: u32 = 5;
-/// From this level on there are PySpark scripts, which configure their applications, and workers have Pythons.
-pub const PYSPARK_LEVEL: u32 = 6;
-/// From this level on applications may have time limits.
-pub const TIME_LIMIT_LEVEL: u32 = 7;
 
 /// From this level on there are queues, notices, labels, custom resources, deferred and standing applications, and a lasting bill.
 pub const QUEUES_LEVEL: u32 = 8;
-/// From this level on there are notebooks' sessions and PySpark's shell.
-pub const SESSIONS_LEVEL: u32 = 9;
-/// From this level on the cluster may have a warehouse.
-pub const WAREHOUSE_LEVEL: u32 = 10;
-/// From this level on queues may have administrators, and a script's exception is part of its outcome.
-pub const OWNERS_LEVEL: u32 = 11;
-/// From this level on there are sources, syncs and applications that always run.
-pub const SYNCS_LEVEL: u32 = 12;
 /// From this level on syncs can be altered and have several tables, sources can move and have a schema registry, and
 /// applications that always run remember their failures.
 pub const ALTER_SYNC_LEVEL: u32 = 13;
-/// From this level on sources can be shared, and workers with a full disk are avoided.
-pub const GRANTS_LEVEL: u32 = 14;
-/// From this level on an application may be a jar.
-pub const JARS_LEVEL: u32 = 15;
-/// From this level on an application's files may be on the workers: Spark's `local:` URIs.
-pub const WORKER_PATHS_LEVEL: u32 = 16;
+/// The level of release 0.4. Below it, masters propose only changes of their members. The lower levels that
+/// are named here count for the replay of old logs.
+pub const LOWEST_WORKING_LEVEL: u32 = 16;
 /// From this level on an application may leave workers out.
 pub const EXCLUSIONS_LEVEL: u32 = 17;
 /// From this level on an application may run on the user's own Spark, and its driver may download its files.

@@ -11,8 +11,7 @@ use crate::services::artifact_status;
 use firesteel_common::settings::WORKING_DIRECTORY;
 use firesteel_common::{ApplicationId, ApplicationSpec, DeployMode, Program, Secret, with_hint};
 use firesteel_master_core::{
-    ClusterState, Command, GATEWAYS_LEVEL, JARS_LEVEL, MAX_ACTIVE_APPLICATIONS, Outcome, PYSPARK_LEVEL,
-    QUEUES_LEVEL, Rejection, SESSIONS_LEVEL, TIME_LIMIT_LEVEL, WORKER_PATHS_LEVEL, Worker,
+    ClusterState, Command, GATEWAYS_LEVEL, MAX_ACTIVE_APPLICATIONS, Outcome, Rejection, Worker,
 };
 use firesteel_proto::channel::{self, Credentials};
 use firesteel_proto::masters::not_leader;
@@ -121,7 +120,7 @@ async fn submit_audited(
 
 async fn submit_unseen(
     cluster: &Cluster,
-    mut spec: ApplicationSpec,
+    spec: ApplicationSpec,
     key: String,
     ticket: u64,
 ) -> Result<Submitted, Status> {
@@ -132,10 +131,6 @@ async fn submit_unseen(
     }
     if crate::warehouse::is_awaited(cluster, &cluster.state()) {
         return Err(Status::unavailable("the warehouse of --warehouse has yet to be recorded"));
-    }
-    // A master of an older build would store the application without it. Such a cluster has no queues.
-    if level::known_to_all(&cluster.state(), cluster.member_id()) < QUEUES_LEVEL {
-        spec.queue.clear();
     }
     check_share(&cluster.state(), &spec.user, &key)?;
     check_launchable(cluster, &spec).await?;
@@ -167,27 +162,11 @@ async fn submit_unseen(
 
 /// Whether all masters know what the application asks for, and this one has its files.
 pub(crate) async fn check_launchable(cluster: &Cluster, spec: &ApplicationSpec) -> Result<(), Status> {
-    check_scheduling_level(cluster, spec).await?;
-    if !spec.queue.is_empty() {
-        level::require(cluster, QUEUES_LEVEL, "queues").await?;
-    }
-    if spec.kind.is_pyspark() {
-        level::require(cluster, PYSPARK_LEVEL, "PySpark scripts").await?;
-    }
-    if spec.kind.is_jar() {
-        level::require(cluster, JARS_LEVEL, "jars").await?;
-    }
-    if spec.program().is_some_and(Program::has_worker_paths) {
-        level::require(cluster, WORKER_PATHS_LEVEL, "local: URIs").await?;
-    }
     if spec.program().is_some_and(Program::has_fetched_files) {
         level::require(cluster, GATEWAYS_LEVEL, "files at URLs").await?;
     }
     if spec.runs_on_spark() {
         level::require(cluster, GATEWAYS_LEVEL, "applications on Spark").await?;
-    }
-    if spec.kind.is_interactive() {
-        level::require(cluster, SESSIONS_LEVEL, "notebooks and shells").await?;
     }
     if spec.deploy_mode == DeployMode::Cluster {
         for artifact in spec.artifacts() {
@@ -201,18 +180,8 @@ pub(crate) async fn check_launchable(cluster: &Cluster, spec: &ApplicationSpec) 
     Ok(())
 }
 
-pub(crate) async fn check_scheduling_level(cluster: &Cluster, spec: &ApplicationSpec) -> Result<(), Status> {
-    match spec.scheduling_setting() {
-        Some(key) => level::require(cluster, QUEUES_LEVEL, &format!("applications with {key}")).await,
-        None => Ok(()),
-    }
-}
-
-/// Gives an application a time limit; false while a master is of a build that knows none.
+/// Gives an application a time limit; false if it has ended.
 pub async fn limit(cluster: &Cluster, application: ApplicationId, timeout_ms: u64) -> Result<bool, Status> {
-    if cluster.state().feature_level() < TIME_LIMIT_LEVEL {
-        return Ok(false);
-    }
     Ok(cluster.change(Command::LimitApplication { application, timeout_ms, at_ms: now_ms() }).await?.is_ok())
 }
 

@@ -3,12 +3,9 @@
 use crate::actions::check_launchable;
 use crate::audit::By;
 use crate::cluster::{Cluster, now_ms, rejected};
-use crate::level;
 use crate::owners::Owned;
 use firesteel_common::ApplicationSpec;
-use firesteel_master_core::{
-    AlwaysChange, AlwaysOn, Application, ClusterState, Command, ManagedSync, SYNCS_LEVEL,
-};
+use firesteel_master_core::{AlwaysChange, AlwaysOn, Application, ClusterState, Command, ManagedSync};
 use firesteel_proto::v1;
 use std::sync::Arc;
 use std::time::Duration;
@@ -74,9 +71,9 @@ pub async fn run(cluster: Cluster) {
     }
 }
 
-pub(crate) async fn require_level(cluster: &Cluster) -> Result<(), Status> {
+/// Before a change that depends on the state: this master leads, and has all that is committed.
+pub(crate) async fn require_current_leader(cluster: &Cluster) -> Result<(), Status> {
     cluster.must_lead()?;
-    level::require(cluster, SYNCS_LEVEL, "syncs and applications that always run").await?;
     cluster.read_barrier().await.map(drop)
 }
 
@@ -86,7 +83,7 @@ pub(crate) async fn put(
     spec: ApplicationSpec,
     sync: Option<ManagedSync>,
 ) -> Result<(), Status> {
-    require_level(cluster).await?;
+    require_current_leader(cluster).await?;
     check_launchable(cluster, &spec).await?;
     let name = spec.name.clone();
     change(cluster, by, &name, AlwaysChange::Put { spec: Arc::new(spec), sync: sync.map(Box::new) }).await

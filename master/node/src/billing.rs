@@ -3,9 +3,7 @@
 use crate::audit::By;
 use crate::cluster::{Cluster, now_ms, rejected, status};
 use chrono::NaiveDate;
-use firesteel_master_core::{
-    Application, ClusterState, Command, Days, Prices, QUEUES_LEVEL, UsageBy, UsageRow, usage,
-};
+use firesteel_master_core::{Application, ClusterState, Command, Days, Prices, UsageBy, UsageRow, usage};
 use firesteel_proto::v1;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -30,7 +28,7 @@ pub async fn run(cluster: Cluster) {
 pub fn meter(cluster: &Cluster, app: &Application) -> Option<Command> {
     let (driver_starts, traffic) =
         cluster.soft().traffic(&app.id).filter(|(starts, _)| *starts == app.driver_starts())?;
-    app.unmetered(traffic).filter(|_| cluster.state().feature_level() >= QUEUES_LEVEL)?;
+    app.unmetered(traffic)?;
     Some(Command::MeterApplication { application: app.id.clone(), driver_starts, traffic, at_ms: now_ms() })
 }
 
@@ -82,7 +80,6 @@ pub async fn set_prices(
 ) -> Result<(), Status> {
     let setting = async {
         cluster.read_barrier().await?;
-        crate::level::require(cluster, QUEUES_LEVEL, "prices").await?;
         let mut prices = cluster.state().prices().cloned().unwrap_or_default();
         for (key, value) in settings {
             prices.set(key, value).map_err(|error| Status::invalid_argument(error.to_string()))?;

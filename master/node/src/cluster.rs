@@ -321,6 +321,7 @@ impl Cluster {
 
     /// Proposes commands and waits until they are applied here; see [`Consensus::propose`].
     pub async fn propose(&self, commands: Vec<Command>) -> Result<Vec<(u64, Outcome)>, ProposeError> {
+        crate::level::admit(self, &commands).await?;
         let happenings: Vec<_> = commands.iter().map(Happening::of).collect();
         let outcomes = self.inner.parts.consensus.propose(commands).await?;
         for (happening, (_, outcome)) in happenings.into_iter().zip(&outcomes) {

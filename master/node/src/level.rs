@@ -2,7 +2,8 @@
 //! whoever comes before that waits, or is told to come again, and is not refused.
 
 use crate::cluster::{Cluster, rejected};
-use firesteel_master_core::{ClusterState, FEATURE_LEVEL, Rejection};
+use crate::consensus::{ProposeError, Published};
+use firesteel_master_core::{ClusterState, Command, FEATURE_LEVEL, LOWEST_WORKING_LEVEL, Rejection};
 use std::time::Duration;
 use tonic::Status;
 
@@ -48,4 +49,43 @@ pub(crate) async fn require(cluster: &Cluster, needed: u32, what: &str) -> Resul
             Err(refusal(&state, cluster.member_id(), &why))
         }
     }
+}
+
+/// Whether the level can only rise through such a command.
+fn changes_members(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::PutMember { .. }
+            | Command::RemoveMember { .. }
+            | Command::SetNonVoter { .. }
+            | Command::SetFeatureLevel { .. }
+    )
+}
+
+/// Why a cluster takes nothing but changes of its members, if that is so.
+pub fn why_not_working(state: &ClusterState, me: u64) -> Option<String> {
+    if state.feature_level() >= LOWEST_WORKING_LEVEL {
+        return None;
+    }
+
+    let old = state.members().find(|member| member.id != me && member.feature_level < LOWEST_WORKING_LEVEL);
+    Some(old.map_or_else(
+        || "the masters have yet to agree on their feature level: try again".to_owned(),
+        |old| {
+            let address = &old.client_address;
+            format!("the master at {address} last ran release 0.3 or an older one: upgrade or remove it")
+        },
+    ))
+}
+
+/// Holds commands back until the cluster has [`LOWEST_WORKING_LEVEL`], so that no caller asks for a lower one.
+pub(crate) async fn admit(cluster: &Cluster, commands: &[Command]) -> Result<(), ProposeError> {
+    if commands.iter().all(changes_members) {
+        return Ok(());
+    }
+
+    let obstacle = |now: &Published| why_not_working(&now.state, cluster.member_id()).filter(|_| now.leader);
+    let mut published = cluster.published();
+    let _ = tokio::time::timeout(PATIENCE, published.wait_for(|now| obstacle(now).is_none())).await;
+    obstacle(&published.borrow()).map_or(Ok(()), |why| Err(ProposeError::NotYet(why)))
 }

@@ -9,7 +9,7 @@ use crate::warehouse;
 use firesteel_common::warehouse::is_location;
 use firesteel_common::with_hint;
 use firesteel_master_core::{
-    ClusterState, Command, FEATURE_LEVEL, GRANTS_LEVEL, Member, NO_WAREHOUSE, Rejection, feature_level_to_set,
+    ClusterState, Command, FEATURE_LEVEL, Member, NO_WAREHOUSE, Rejection, feature_level_to_set,
 };
 use firesteel_proto::{channel, v1};
 use firesteel_security::OwnerRules;
@@ -377,8 +377,7 @@ pub fn list(cluster: &Cluster) -> v1::ListMembersResponse {
         members: members.collect(),
         warehouse: warehouse::location(&state),
         enforces_owners: crate::owners::rules(cluster) > OwnerRules::Off,
-        protects_data: crate::owners::rules(cluster) == OwnerRules::All
-            && crate::level::known_to_all(&state, view.member_id) >= GRANTS_LEVEL,
+        protects_data: crate::owners::rules(cluster) == OwnerRules::All,
         is_encrypted: cluster.security().is_some_and(|security| security.storage_key.is_some()),
     }
 }

@@ -2,11 +2,8 @@
 
 use crate::audit::By;
 use crate::cluster::{Cluster, rejected};
-use crate::level;
 use firesteel_common::queues::{is_name, without_root};
-use firesteel_master_core::{
-    ClusterState, Command, Ledger, OWNERS_LEVEL, Outcome, QUEUES_LEVEL, QueueRefusal, WHOLE_SHARE, apply,
-};
+use firesteel_master_core::{ClusterState, Command, Ledger, Outcome, QueueRefusal, WHOLE_SHARE, apply};
 use firesteel_proto::v1;
 use std::collections::BTreeMap;
 use tonic::{Code, Status};
@@ -86,17 +83,8 @@ async fn change(
         return Err(refused(&QueueRefusal::InvalidName));
     }
     cluster.read_barrier().await?;
-    level::require(cluster, QUEUES_LEVEL, "queues").await?;
     let command = command(without_root(name).to_owned())?;
-    level::require(cluster, level_of(&command), "administrators of queues").await?;
     cluster.change(command).await?.map(drop).map_err(|why| rejected(&why))
-}
-
-fn level_of(command: &Command) -> u32 {
-    match command {
-        Command::PutQueue { spec, .. } if !spec.admins.is_empty() => OWNERS_LEVEL,
-        _ => QUEUES_LEVEL,
-    }
 }
 
 /// The queues of a file: each line is a name and its settings, as `submit queues set` takes them.
@@ -124,7 +112,6 @@ pub fn parse_file(text: &str) -> Result<Vec<Command>, (usize, String)> {
 /// Makes the queues of the file once this master leads, unless the cluster has some: what was changed at run time is newer.
 pub async fn seed(cluster: Cluster, commands: Vec<Command>) {
     let mut published = cluster.published();
-    let level = commands.iter().map(level_of).max().unwrap_or(QUEUES_LEVEL);
     let seeding = async {
         while !commands.is_empty() {
             let now = published.borrow_and_update().clone();
@@ -133,8 +120,8 @@ pub async fn seed(cluster: Cluster, commands: Vec<Command>) {
                     "--queues-file is passed over: the cluster has queues; submit queues set changes them"
                 );
             }
-            let may = now.leader && now.state.feature_level() >= level;
-            if (may && cluster.propose(commands.clone()).await.is_ok()) || published.changed().await.is_err()
+            if (now.leader && cluster.propose(commands.clone()).await.is_ok())
+                || published.changed().await.is_err()
             {
                 return;
             }
@@ -148,9 +135,7 @@ pub async fn seed(cluster: Cluster, commands: Vec<Command>) {
 
 /// Whether the queues of the file are about to be made. An application that came before them would be free of their rules.
 pub(crate) fn are_awaited(cluster: &Cluster, state: &ClusterState) -> bool {
-    cluster.is_seeding()
-        && !state.has_queues()
-        && level::known_to_all(state, cluster.member_id()) >= QUEUES_LEVEL
+    cluster.is_seeding() && !state.has_queues()
 }
 
 pub(crate) fn refused(why: &QueueRefusal) -> Status {

@@ -1,7 +1,7 @@
 //! What a worker reports against what the state says: the commands that bring the state up to date.
 
 use firesteel_common::{ExecutorState, ProcessEnd, ProcessId, WorkerId, WorkerStatus, is_address};
-use firesteel_master_core::{ClusterState, Command, GRANTS_LEVEL, Process};
+use firesteel_master_core::{ClusterState, Command, Process};
 use firesteel_proto::convert::{self, InvalidMessage};
 use firesteel_proto::v1;
 
@@ -86,8 +86,7 @@ pub fn python(
     let python =
         firesteel_common::WorkerPython { version: version(&told.version), pyspark: version(&told.pyspark) };
     let worker = state.worker(id).filter(|worker| worker.incarnation == incarnation)?;
-    let is_news = state.feature_level() >= firesteel_master_core::PYSPARK_LEVEL
-        && worker.python.as_ref() != Some(&python);
+    let is_news = worker.python.as_ref() != Some(&python);
     is_news.then(|| Command::SetWorkerPython { id: id.clone(), incarnation, python })
 }
 
@@ -98,6 +97,5 @@ pub fn disk(state: &ClusterState, id: &WorkerId, disk: &v1::DiskSpace) -> Option
     let margin = if was_full { disk.reserved_bytes / 8 } else { 0 };
     let is_full = disk.free_bytes.saturating_sub(margin) < disk.reserved_bytes;
 
-    (is_full != was_full && state.feature_level() >= GRANTS_LEVEL)
-        .then(|| Command::SetWorkerDiskFull { id: id.clone(), is_full })
+    (is_full != was_full).then(|| Command::SetWorkerDiskFull { id: id.clone(), is_full })
 }

@@ -1,16 +1,16 @@
 //! Standing applications: the leader reads their calendars and has each run submitted when it is due.
 
 use crate::actions::check_launchable;
+use crate::always;
 use crate::audit::By;
 use crate::cluster::{Cluster, now_ms, rejected, status};
 use crate::owners::Owned;
-use crate::{always, level};
 use chrono::DateTime;
 use chrono_tz::Tz;
 use croner::Cron;
 use croner::parser::{CronParser, FixedTimeRule};
 use firesteel_common::DeployMode;
-use firesteel_master_core::{AlwaysChange, ClusterState, Command, QUEUES_LEVEL, Standing};
+use firesteel_master_core::{AlwaysChange, ClusterState, Command, Standing};
 use firesteel_proto::{convert, v1};
 use std::sync::Arc;
 use std::time::Duration;
@@ -118,7 +118,6 @@ pub async fn put(cluster: &Cluster, by: By, request: v1::PutStandingRequest) -> 
         }
         let due_ms = Some(Calendar::new(&cron, &time_zone)?.first_ms()?);
         cluster.must_lead()?;
-        level::require(cluster, QUEUES_LEVEL, "standing applications").await?;
         check_launchable(cluster, &spec).await?;
         cluster.read_barrier().await?;
         if let Ok(replaced) = cluster.state().find_standing(&name) {

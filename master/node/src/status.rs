@@ -4,9 +4,7 @@ use crate::cluster::Cluster;
 use firesteel_common::{
     ApplicationId, ApplicationSpec, ApplicationState, ExecutorId, ProcessId, Redaction, redact_arguments,
 };
-use firesteel_master_core::{
-    Application, ClusterState, ELASTIC_LEVEL, Explanation, Reasons, shuffle_workers,
-};
+use firesteel_master_core::{Application, ClusterState, Explanation, Reasons, shuffle_workers};
 use firesteel_proto::{channel, v1};
 use std::sync::Arc;
 
@@ -176,7 +174,7 @@ pub fn driver_update(cluster: &Cluster, state: &Arc<ClusterState>, id: &Applicat
         shuffle_hosts: shuffle_hosts(state, app),
         has_whole_cluster: app.spec.is_elastic() && firesteel_master_core::has_whole_cluster(state, app),
         spare_worker: spare.map(shuffle_host),
-        elastic: state.feature_level() >= ELASTIC_LEVEL,
+        elastic: true,
         ui_url: cluster.application_url(id),
         is_preemptible: firesteel_master_core::is_preemptible(state, app),
     }

@@ -1,9 +1,8 @@
 //! Brings a master's `--warehouse` into the replicated state.
 
 use crate::cluster::{Cluster, rejected};
-use crate::level;
 use firesteel_common::ApplicationId;
-use firesteel_master_core::{AlwaysOn, ClusterState, Command, WAREHOUSE_LEVEL};
+use firesteel_master_core::{AlwaysOn, ClusterState, Command};
 use std::collections::BTreeMap;
 use tonic::Status;
 
@@ -21,9 +20,9 @@ impl WarehouseFlags {
     }
 }
 
-/// Whether the state can and should be told what `member` names.
+/// Whether the state should be told what `member` names.
 pub(crate) fn is_news(state: &ClusterState, member: u64, named: Option<&str>) -> bool {
-    state.feature_level() >= WAREHOUSE_LEVEL && state.warehouse().named_by(member) != named
+    state.warehouse().named_by(member) != named
 }
 
 /// On the leader.
@@ -50,9 +49,7 @@ pub(crate) async fn record(cluster: &Cluster, member: u64, named: Option<&str>) 
 /// Whether this master's flag is about to be recorded. An application that came before would write its tables elsewhere.
 pub(crate) fn is_awaited(cluster: &Cluster, state: &ClusterState) -> bool {
     let (me, named) = (cluster.member_id(), cluster.warehouse_flags().named(state));
-    named.is_some()
-        && state.warehouse().named_by(me) != named
-        && level::known_to_all(state, me) >= WAREHOUSE_LEVEL
+    named.is_some() && state.warehouse().named_by(me) != named
 }
 
 /// For the wire: empty if the cluster has none.

@@ -37,12 +37,6 @@ pub async fn run(run: &Run, reporter: &mut Reporter, interrupts: &mut Interrupts
     }
     reporter.submitted(&id, &run.application.resource, &submitted.ui_url);
     if run.settings.detach {
-        if run.settings.timeout.is_some() && !submitted.keeps_timeout {
-            crate::exit::warn(
-                "--timeout has no effect: a master is of an older build",
-                &format!("submit kill {id} ends it"),
-            );
-        }
         if driver_id.is_none() {
             print(&format!("{id}\n"))?;
         }

@@ -6,12 +6,11 @@ use crate::audit::By;
 use crate::cluster::{Cluster, now_ms, rejected};
 use crate::soft::Soft;
 use crate::status::driver_update;
-use crate::{actions, billing, exclusions, level};
+use crate::{actions, billing, exclusions};
 use firesteel_common::ApplicationId;
 use firesteel_common::redacted_code;
 use firesteel_master_core::{
-    Application, ClusterState, Command, ELASTIC_LEVEL, OWNERS_LEVEL, Outcome, PYSPARK_LEVEL, QUEUES_LEVEL,
-    Rejection, Traffic, shuffle_workers,
+    Application, ClusterState, Command, Outcome, Rejection, Traffic, shuffle_workers,
 };
 use firesteel_proto::{convert, v1};
 use prost::Message;
@@ -76,7 +75,7 @@ impl v1::drivers_server::Drivers for DriversService {
             keep(&self.cluster, &id, progress, Soft::set_progress);
             propose(&self.cluster, billing::meter(&self.cluster, app).into_iter().collect()).await?;
         }
-        if !request.failure.is_empty() && state.feature_level() >= OWNERS_LEVEL {
+        if !request.failure.is_empty() {
             let failure = redacted_code(&request.failure).chars().take(FAILURE_CHARS_MAX).collect();
             propose(&self.cluster, vec![Command::NoteFailure { application: id.clone(), failure }]).await?;
         }
@@ -85,8 +84,6 @@ impl v1::drivers_server::Drivers for DriversService {
             .configured(&request.settings)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         if spec != *app.spec {
-            level::require(&self.cluster, PYSPARK_LEVEL, "PySpark scripts").await?;
-            actions::check_scheduling_level(&self.cluster, &spec).await?;
             let firesteel_common::ApplicationSpec { name, executor, executors, conf, .. } = spec;
             let command = Command::ConfigureApplication {
                 application: id.clone(),
@@ -167,8 +164,8 @@ fn executor_commands(app: &Application, wish: &v1::ExecutorWish, at_ms: u64) -> 
     commands
 }
 
-fn vacate_commands(state: &ClusterState, app: &Application, vacated: &[String]) -> Vec<Command> {
-    if vacated.is_empty() || state.feature_level() < QUEUES_LEVEL {
+fn vacate_commands(app: &Application, vacated: &[String]) -> Vec<Command> {
+    if vacated.is_empty() {
         return Vec::new();
     }
     let vacated: BTreeSet<&str> = vacated.iter().map(String::as_str).collect();
@@ -271,16 +268,11 @@ async fn hear(
             Some(Kind::Heartbeat(_)) => {}
             Some(Kind::Executors(wish)) => {
                 let state = cluster.state();
-                if state.feature_level() < ELASTIC_LEVEL {
-                    return Err(Status::invalid_argument(
-                        "not every master knows yet how executors are given back",
-                    ));
-                }
                 if let Some(app) = state.application(id) {
                     let commands = [
                         exclusions::commands(&state, app, &wish.excluded, now_ms()),
                         executor_commands(app, &wish, now_ms()),
-                        vacate_commands(&state, app, &wish.vacated),
+                        vacate_commands(app, &wish.vacated),
                     ];
                     propose(cluster, commands.concat()).await?;
                 }

@@ -10,7 +10,7 @@ use firesteel_common::placement::Equipment;
 use firesteel_common::{
     AXES, ApplicationId, ApplicationSpec, ProcessId, Resources, Secret, WorkerId, WorkerStatus, is_host,
 };
-use firesteel_master_core::{ClusterState, Command, Launch, QUEUES_LEVEL, desired, is_drained};
+use firesteel_master_core::{ClusterState, Command, Launch, desired, is_drained};
 use firesteel_proto::{convert, v1};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -83,10 +83,7 @@ impl v1::workers_server::Workers for WorkersService {
         if let Some(sandbox) = sandbox {
             self.cluster.soft().set_sandbox(&session.session, sandbox);
         }
-        self.cluster
-            .change(session.registration.command(&self.cluster.state()))
-            .await?
-            .map_err(|why| rejected(&why))?;
+        self.cluster.change(session.registration.command()).await?.map_err(|why| rejected(&why))?;
         tracing::info!(worker = %id, incarnation, "registered");
         let cluster = self.cluster.clone();
         Ok(Response::new(stream(&self.cluster, |sender| serve(cluster, session, inbound, sender))))
@@ -172,14 +169,10 @@ impl Registration {
         })
     }
 
-    fn command(&self, state: &ClusterState) -> Command {
+    fn command(&self) -> Command {
         Command::RegisterWorker {
             axes: self.axes.clone(),
-            equipment: if state.feature_level() >= QUEUES_LEVEL {
-                self.equipment.clone()
-            } else {
-                Equipment::default()
-            },
+            equipment: self.equipment.clone(),
             id: self.id.clone(),
             incarnation: self.incarnation,
             host: self.host.clone(),
@@ -189,15 +182,6 @@ impl Registration {
             ui_url: self.ui_url.clone(),
             at_ms: now_ms(),
         }
-    }
-
-    /// The equipment that had to be left out before the cluster's feature level rose.
-    fn supplement(&self, state: &ClusterState) -> Option<Command> {
-        let known = state
-            .worker(&self.id)
-            .filter(|known| known.is_alive() && known.incarnation == self.incarnation)?;
-        (state.feature_level() >= QUEUES_LEVEL && known.equipment != self.equipment)
-            .then(|| self.command(state))
     }
 }
 
@@ -303,7 +287,6 @@ async fn hear(
                 commands.extend(
                     report.python.and_then(|told| crate::reports::python(&state, id, incarnation, &told)),
                 );
-                commands.extend(worker.registration.supplement(&state));
                 commands.extend(report.disk.as_ref().and_then(|disk| crate::reports::disk(&state, id, disk)));
                 cluster.soft().set_worker_disk(&worker.session, report.disk);
                 if report.wants_drain && state.worker(id).is_some_and(|known| !known.draining) {

@@ -4,9 +4,9 @@ use super::{Conf, database_of, invalid, refused, spec};
 use crate::audit::By;
 use crate::cluster::{Cluster, now_ms, status};
 use crate::owners::Owned;
-use crate::{actions, always, level};
+use crate::{actions, always};
 use firesteel_common::sync::{ColumnMapping, DriverTask, SyncChange};
-use firesteel_master_core::{ALTER_SYNC_LEVEL, AlwaysChange, ManagedSync};
+use firesteel_master_core::{AlwaysChange, ManagedSync};
 use tonic::{Code, Status};
 
 pub async fn alter_sync(
@@ -17,8 +17,7 @@ pub async fn alter_sync(
     conf: &Conf,
 ) -> Result<(), Status> {
     let altering = async {
-        always::require_level(cluster).await?;
-        level::require(cluster, ALTER_SYNC_LEVEL, "changes of syncs").await?;
+        always::require_current_leader(cluster).await?;
 
         let state = cluster.state();
         let (one, old) = state.find_sync(name).map_err(refused)?;

@@ -3,11 +3,10 @@
 use super::{propose, refused};
 use crate::audit::By;
 use crate::cluster::{Cluster, now_ms, status};
-use crate::level;
 use crate::owners::{self, Owned};
 use crate::privacy::Reader;
 use firesteel_common::sync::{EVERYBODY, quoted_name};
-use firesteel_master_core::{GRANTS_LEVEL, Source, SourceCommand};
+use firesteel_master_core::{Source, SourceCommand};
 use firesteel_security::OwnerRules;
 use serde_json::{Value, json};
 use tonic::{Code, Status};
@@ -40,7 +39,6 @@ pub async fn share(
     is_granted: bool,
 ) -> Result<String, Status> {
     let sharing = async {
-        level::require(cluster, GRANTS_LEVEL, "grants").await?;
         let source = cluster.state().find_source(name).cloned().map_err(refused)?;
         Owned::source(&source).check(cluster, &by.principal, "share it")?;
 

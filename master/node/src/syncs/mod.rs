@@ -19,13 +19,13 @@ pub use verify::start_verification;
 use crate::audit::By;
 use crate::cluster::{Cluster, now_ms, rejected, status};
 use crate::owners::Owned;
-use crate::{actions, always, level};
+use crate::{actions, always};
 use firesteel_common::sync::{
     DriverTask, InvalidSync, REGISTRY_OPTIONS, SourceChange, SourceDefinition, SourceType, SyncDefinition,
     slot_name,
 };
 use firesteel_master_core::{
-    ALTER_SYNC_LEVEL, AlwaysChange, ClusterState, Command, ManagedSync, Source, SourceCommand, SyncRefusal,
+    AlwaysChange, ClusterState, Command, ManagedSync, Source, SourceCommand, SyncRefusal,
 };
 use std::collections::BTreeMap;
 use tonic::{Code, Status};
@@ -50,16 +50,6 @@ pub fn invalid(error: InvalidSync) -> Status {
 }
 
 async fn propose(cluster: &Cluster, command: SourceCommand) -> Result<(), Status> {
-    let has_registry = |options: &Conf| REGISTRY_OPTIONS.iter().any(|name| options.contains_key(*name));
-    let is_of_later_level = match &command {
-        SourceCommand::Create(source) => has_registry(&source.definition.options),
-        SourceCommand::Alter { change, .. } => change.servers.is_some() || has_registry(&change.options),
-        SourceCommand::Drop { .. } | SourceCommand::Share { .. } => false,
-    };
-    if is_of_later_level {
-        level::require(cluster, ALTER_SYNC_LEVEL, "schema registries and new servers for a source").await?;
-    }
-
     cluster.change(Command::ChangeSource(command)).await?.map(drop).map_err(|why| rejected(&why))
 }
 
@@ -68,7 +58,7 @@ pub async fn create_source(cluster: &Cluster, by: &By, definition: SourceDefinit
     let name = definition.name.clone();
     let creating = async {
         definition.validate().map_err(invalid)?;
-        always::require_level(cluster).await?;
+        always::require_current_leader(cluster).await?;
         if cluster
             .state()
             .find_source(&name)
@@ -96,7 +86,7 @@ pub async fn change_source(
 ) -> Result<(), Status> {
     let action = if change.is_some() { "alter source" } else { "drop source" };
     let changing = async {
-        always::require_level(cluster).await?;
+        always::require_current_leader(cluster).await?;
         let source = cluster.state().find_source(name).cloned().map_err(refused)?;
         Owned::source(&source).check(cluster, &by.principal, "change it")?;
         let name = name.to_owned();
@@ -122,12 +112,7 @@ pub async fn create_sync(
     let name = definition.name.clone();
     let creating = async {
         definition.validate().map_err(invalid)?;
-        always::require_level(cluster).await?;
-        if definition.database().is_some()
-            || definition.columns.iter().any(|column| !column.other_paths.is_empty())
-        {
-            level::require(cluster, ALTER_SYNC_LEVEL, "syncs of several tables or paths").await?;
-        }
+        always::require_current_leader(cluster).await?;
 
         let state = cluster.state();
         state
@@ -171,7 +156,7 @@ pub async fn change_sync(cluster: &Cluster, by: &By, name: &str, action: SyncAct
         SyncAction::Drop => ("drop sync", AlwaysChange::Remove),
     };
     let changing = async {
-        always::require_level(cluster).await?;
+        always::require_current_leader(cluster).await?;
         let state = cluster.state();
         let (one, sync) = state.find_sync(name).map_err(refused)?;
 

@@ -31,7 +31,7 @@ pub async fn sample(
     source: &str,
     conf: &Conf,
 ) -> Result<(ApplicationId, SourceSample), Status> {
-    always::require_level(cluster).await?;
+    always::require_current_leader(cluster).await?;
     super::check_usage(cluster, by, source, by.name())?;
     let found = cluster.state().find_source(source).cloned().map_err(refused)?;
     let spec = spec::of_task(&spec::sample_name(source), &found.definition, by.name(), conf)?;

@@ -10,7 +10,7 @@ use firesteel_common::{ApplicationId, ApplicationSpec};
 use tonic::{Code, Status};
 
 pub async fn start_verification(cluster: &Cluster, by: &By, name: &str) -> Result<ApplicationId, Status> {
-    always::require_level(cluster).await?;
+    always::require_current_leader(cluster).await?;
 
     let state = cluster.state();
     let (one, sync) = state.find_sync(name).map_err(refused)?;

@@ -42,3 +42,18 @@ fn another_master_of_an_older_build_is_a_reason_to_refuse_and_the_own_old_record
     assert_eq!(known_to_all(&cluster.state, 1), BASE_LEVEL);
     assert_eq!(answer(&cluster, QUEUES_LEVEL), Code::FailedPrecondition);
 }
+
+#[test]
+fn a_master_older_than_release_0_4_is_named_until_it_is_upgraded() {
+    let mut cluster = SmallCluster::default();
+    cluster.apply(member(1, FEATURE_LEVEL));
+    cluster.apply(member(2, 12));
+    cluster.apply(Command::SetFeatureLevel { level: 12 });
+    assert!(why_not_working(&cluster.state, 1).unwrap().contains("h2:2 last ran release 0.3"));
+
+    cluster.apply(member(2, 16));
+    assert!(why_not_working(&cluster.state, 1).unwrap().contains("try again"));
+
+    cluster.apply(Command::SetFeatureLevel { level: 16 });
+    assert_eq!(why_not_working(&cluster.state, 1), None);
+}
