@@ -1,7 +1,7 @@
 //! What tells workers apart beside their size, and what applications ask of that.
 
 use crate::ApplicationSpec;
-use crate::settings::{self, Reader};
+use crate::settings;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

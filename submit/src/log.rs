@@ -1,7 +1,7 @@
 //! Reading the log of a process through the master, byte for byte, across lost connections.
 
 use crate::exit::{Exit, Failure, is_break, is_connection_loss};
-use crate::master::{Backoff, Cluster, client, reason};
+use crate::master::{Cluster, client, master_backoff, reason};
 use crate::output::{Output, Stream};
 use firesteel_proto::masters::Leader;
 use firesteel_proto::v1::{LogChunk, LogStream, ProcessId, ReadLogRequest};
@@ -78,7 +78,7 @@ impl Log {
         copied: &Copied,
         mut on_loss: impl FnMut(&str),
     ) -> Result<(), Failure> {
-        let mut backoff = Backoff::new();
+        let mut backoff = master_backoff();
         let mut lost = false;
         loop {
             let why = match cluster.look().await {
@@ -88,7 +88,7 @@ impl Log {
                     let mut on_chunk = async |chunk: LogChunk| {
                         copied.write(output, &chunk.data).await?;
                         offset = chunk.next_offset;
-                        (backoff, lost) = (Backoff::new(), false);
+                        (backoff, lost) = (master_backoff(), false);
                         Ok(())
                     };
                     match self.copy(&leader, request, &mut on_chunk).await {
@@ -107,7 +107,7 @@ impl Log {
             if !std::mem::replace(&mut lost, true) {
                 on_loss(&why);
             }
-            tokio::time::sleep(backoff.next()).await;
+            tokio::time::sleep(backoff.pause()).await;
         }
     }
 

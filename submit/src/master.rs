@@ -4,6 +4,7 @@ use crate::display::one_line;
 use crate::exit::{Failure, is_connection_loss, is_worth_repeating};
 use crate::progress::is_final;
 use firesteel_common::MasterUrl;
+use firesteel_common::retry::Backoff;
 use firesteel_proto::channel::{Channel, Credentials, MAX_MESSAGE_BYTES};
 use firesteel_proto::masters::{FindLeaderError, Leader, Masters};
 use firesteel_proto::v1::client_client::ClientClient;
@@ -75,7 +76,7 @@ impl Cluster {
         mut call: impl AsyncFnMut(Leader) -> Result<T, Status>,
     ) -> Result<T, RequestError> {
         let began = Instant::now();
-        let mut backoff = Backoff::new();
+        let mut backoff = master_backoff();
         let mut told = self.quiet;
         loop {
             let error = match self.attempt(&mut call).await {
@@ -85,7 +86,7 @@ impl Cluster {
                 }
                 end => return end,
             };
-            let pause = backoff.next();
+            let pause = backoff.pause();
             if began.elapsed() + pause > PATIENCE {
                 return Err(error);
             }
@@ -105,14 +106,14 @@ impl Cluster {
         mut lost: impl FnMut(&RequestError),
         mut call: impl AsyncFnMut(Leader) -> Result<T, Status>,
     ) -> Result<T, Status> {
-        let mut backoff = Backoff::new();
+        let mut backoff = master_backoff();
         loop {
             match self.attempt(&mut call).await {
                 Ok(answer) => return Ok(answer),
                 Err(RequestError::Status(status)) if !is_worth_repeating(&status) => return Err(status),
                 Err(error) => lost(&error),
             }
-            tokio::time::sleep(backoff.next()).await;
+            tokio::time::sleep(backoff.pause()).await;
         }
     }
 
@@ -140,26 +141,9 @@ impl Cluster {
     }
 }
 
-/// Growing pauses between attempts, with jitter, so that many clients do not come back in step.
-#[derive(Debug)]
-pub struct Backoff {
-    pause: Duration,
-}
-
-impl Backoff {
-    const FIRST: Duration = Duration::from_millis(50);
-    const MAX: Duration = Duration::from_secs(2);
-
-    pub fn new() -> Self {
-        Self { pause: Self::FIRST }
-    }
-
-    /// The next pause: half to all of the current step.
-    pub fn next(&mut self) -> Duration {
-        let pause = self.pause.mul_f64(rand::random_range(0.5..=1.0));
-        self.pause = (self.pause * 2).min(Self::MAX);
-        pause
-    }
+/// The pauses between attempts to reach a master.
+pub fn master_backoff() -> Backoff {
+    Backoff::new(Duration::from_millis(50), Duration::from_secs(2))
 }
 
 /// What is seen of an application.
@@ -177,7 +161,7 @@ pub enum Sight {
 /// Follows an application to its end, through every loss of the connection and every change of the leader. The channel
 /// closes after a final state or a refusal.
 pub async fn watch(cluster: Cluster, id: String, sights: mpsc::Sender<Sight>) {
-    let mut backoff = Backoff::new();
+    let mut backoff = master_backoff();
     let mut lost = false;
     loop {
         let reason = match cluster.look().await {
@@ -203,7 +187,7 @@ pub async fn watch(cluster: Cluster, id: String, sights: mpsc::Sender<Sight>) {
                 return;
             }
         }
-        tokio::time::sleep(backoff.next()).await;
+        tokio::time::sleep(backoff.pause()).await;
     }
 }
 
@@ -233,7 +217,7 @@ async fn watch_at(
                 if std::mem::take(lost) && sights.send(Sight::Back).await.is_err() {
                     return Watched::Enough;
                 }
-                *backoff = Backoff::new();
+                backoff.reset();
                 let ended = is_final(&status);
                 if sights.send(Sight::Status(Box::new(status))).await.is_err() || ended {
                     return Watched::Enough;
@@ -258,15 +242,6 @@ fn first_line(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn pauses_grow_to_a_bound_and_differ() {
-        let mut backoff = Backoff::new();
-        let pauses: Vec<Duration> = (0..12).map(|_| backoff.next()).collect();
-        assert!(pauses[0] <= Backoff::FIRST && pauses[0] >= Backoff::FIRST / 2);
-        assert!(pauses.iter().all(|p| *p <= Backoff::MAX));
-        assert!(pauses[10] >= Backoff::MAX / 2);
-    }
 
     #[test]
     fn a_reason_is_one_line_and_never_empty() {

@@ -3,7 +3,6 @@
 //! What runs goes on while there is no connection, as long as the lease lasts ([`crate::lease`]). A reason for not being connected is logged when it changes, not with
 //! every attempt.
 
-use crate::backoff::Backoff;
 use crate::lease::Attachment;
 use crate::meter::Meter;
 use crate::node::{Handle, Snapshot};
@@ -11,6 +10,7 @@ use crate::processes::Assignment;
 use crate::shuffle::usage::disk;
 use crate::usage::Usage;
 use crate::wire;
+use firesteel_common::retry::Backoff;
 use firesteel_common::{MasterUrl, split_hint};
 use firesteel_proto::channel::{self, ConnectError, MAX_MESSAGE_BYTES, WRONG_PORT_HINT};
 use firesteel_proto::masters::{FindLeaderError, Leader, Masters};
@@ -255,7 +255,7 @@ impl Agent {
                 continue;
             }
             tokio::select! {
-                () = tokio::time::sleep(backoff.next(rand::random())) => {}
+                () = tokio::time::sleep(backoff.pause()) => {}
                 () = self.leave.cancelled() => return Ok(()),
             }
         }

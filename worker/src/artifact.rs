@@ -1,7 +1,7 @@
 //! Fetching a script, or a program and its files, from the masters.
 
-use crate::backoff::Backoff;
 use firesteel_common::hex;
+use firesteel_common::retry::Backoff;
 use firesteel_proto::channel::{Channel, MAX_MESSAGE_BYTES};
 use firesteel_proto::masters::Masters;
 use firesteel_proto::v1;
@@ -57,7 +57,7 @@ async fn fetch_within(
             Err(_) => return Err(ArtifactError::GivenUp { seconds: time.as_secs(), reason }),
         }
         // The sleep is cut short by the time limit of the next attempt.
-        sleep_until(deadline.min(Instant::now() + backoff.next(rand::random()))).await;
+        sleep_until(deadline.min(Instant::now() + backoff.pause())).await;
     }
 }
 

@@ -28,7 +28,6 @@ pub mod adoption;
 pub mod agent;
 mod archives;
 pub mod artifact;
-pub mod backoff;
 pub mod boottime;
 pub mod cli;
 pub mod config;

@@ -5,7 +5,7 @@ use super::table;
 use crate::cli::{ListFormat, WorkersCommand};
 use crate::display::{duration, now_ms, one_line};
 use crate::exit::{Exit, Failure, warn};
-use crate::master::{Backoff, Cluster, RequestError, client};
+use crate::master::{Cluster, RequestError, client, master_backoff};
 use crate::output::print;
 use crate::user;
 use firesteel_common::MemorySize;
@@ -78,7 +78,7 @@ fn failure(error: RequestError, doing: &str) -> Failure {
 async fn wait(cluster: &Cluster, id: &str, timeout: Option<Duration>, quiet: bool) -> Result<Exit, Failure> {
     let begin = Instant::now();
     let mut told = String::new();
-    let mut backoff = Backoff::new();
+    let mut backoff = master_backoff();
     let failed = |message: String| Err(Failure::new(Exit::ApplicationFailed, message));
     loop {
         let workers = workers(cluster).await?.workers;
@@ -95,7 +95,7 @@ async fn wait(cluster: &Cluster, id: &str, timeout: Option<Duration>, quiet: boo
                     drop(writeln!(std::io::stderr(), "{}: {}", one_line(id), one_line(&for_what)));
                 }
                 told = for_what;
-                backoff = Backoff::new();
+                backoff.reset();
             }
             Drain::Waits(_) => {}
         }
@@ -106,7 +106,7 @@ async fn wait(cluster: &Cluster, id: &str, timeout: Option<Duration>, quiet: boo
                 "it goes on draining; `submit workers undrain {id}` takes that back, `submit kill` ends an application"
             )));
         }
-        tokio::time::sleep(backoff.next().min(left)).await;
+        tokio::time::sleep(backoff.pause().min(left)).await;
     }
 }
 

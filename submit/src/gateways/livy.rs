@@ -4,7 +4,7 @@ use super::batch::{self, BatchRequest};
 use super::{Backend, GatewayFlags};
 use crate::cli::{Common, Submission};
 use crate::exit::{Exit, Failure, is_worth_repeating};
-use crate::master::{Backoff, client};
+use crate::master::{client, master_backoff};
 use crate::run::check_understood;
 use crate::settings::parse_conf;
 use axum::body::Bytes;
@@ -147,7 +147,7 @@ impl Caller {
     ) -> Result<T, Status> {
         let masters = &self.gateway.masters;
         let began = Instant::now();
-        let mut backoff = Backoff::new();
+        let mut backoff = master_backoff();
         loop {
             let failure = match masters.leader().await {
                 Err(error) => Status::unavailable(error.to_string()),
@@ -162,7 +162,7 @@ impl Caller {
             if began.elapsed() > PATIENCE {
                 return Err(failure);
             }
-            tokio::time::sleep(backoff.next()).await;
+            tokio::time::sleep(backoff.pause()).await;
         }
     }
 

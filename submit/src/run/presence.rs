@@ -2,7 +2,8 @@
 //! there. (The engine's driver does so itself.)
 
 use crate::exit::is_worth_repeating;
-use crate::master::{Backoff, Cluster};
+use crate::master::{Cluster, master_backoff};
+use firesteel_common::retry::Backoff;
 use firesteel_proto::channel::MAX_MESSAGE_BYTES;
 use firesteel_proto::masters::Leader;
 use firesteel_proto::v1::driver_message::Kind;
@@ -17,7 +18,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Until it is dropped or the application has ended. What goes wrong is told by those who watch the application.
 pub async fn keep(cluster: Cluster, hello: DriverHello) {
-    let mut backoff = Backoff::new();
+    let mut backoff = master_backoff();
     loop {
         if let Ok(leader) = cluster.look().await {
             match attach(&leader, hello.clone(), &mut backoff).await {
@@ -27,7 +28,7 @@ pub async fn keep(cluster: Cluster, hello: DriverHello) {
                 Err(_) => return,
             }
         }
-        tokio::time::sleep(backoff.next()).await;
+        tokio::time::sleep(backoff.pause()).await;
     }
 }
 
@@ -44,7 +45,7 @@ async fn attach(leader: &Leader, hello: DriverHello, backoff: &mut Backoff) -> R
         tokio::select! {
             update = updates.message() => match update? {
                 Some(update) if update.stop => return Ok(true),
-                Some(_) => *backoff = Backoff::new(),
+                Some(_) => backoff.reset(),
                 None => return Ok(false),
             },
             _ = beat.tick() => {

@@ -4,6 +4,7 @@
 use crate::fleet::Executor;
 use crate::progress::ProgressBoard;
 use firesteel_common::grants::ApplicationUser;
+use firesteel_common::retry::Backoff;
 use firesteel_common::{ApplicationId, MasterUrl, Secret};
 use firesteel_proto::channel::Credentials;
 use firesteel_proto::masters::{FindLeaderError, Leader, Masters};
@@ -103,10 +104,10 @@ impl Link {
     pub fn start(self) -> watch::Receiver<MasterView> {
         let (views, view) = watch::channel(MasterView::default());
         tokio::spawn(async move {
-            let mut pause = RECONNECT_MIN;
+            let mut backoff = Backoff::new(RECONNECT_MIN, RECONNECT_MAX);
             loop {
                 match self.attach(&views).await {
-                    Ok(()) => pause = RECONNECT_MIN,
+                    Ok(()) => backoff.reset(),
                     Err(LinkError::Refused(reason)) => {
                         views.send_modify(|v| v.stop = Some(reason));
                         return;
@@ -116,8 +117,7 @@ impl Link {
                 if views.borrow().stop.is_some() || views.is_closed() {
                     return;
                 }
-                tokio::time::sleep(pause).await;
-                pause = (pause * 2).min(RECONNECT_MAX);
+                tokio::time::sleep(backoff.pause()).await;
             }
         });
         view
@@ -227,7 +227,7 @@ impl Link {
         request: Q,
         call: impl Fn(DriversClient<firesteel_proto::channel::Channel>, Q) -> F,
     ) -> Result<A, LinkError> {
-        let mut pause = RECONNECT_MIN;
+        let mut backoff = Backoff::new(RECONNECT_MIN, RECONNECT_MAX);
         loop {
             let outcome = async {
                 let leader = self.masters.leader().await?;
@@ -240,8 +240,7 @@ impl Link {
                 }
                 outcome => return outcome,
             }
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(RECONNECT_MAX);
+            tokio::time::sleep(backoff.pause()).await;
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Requests to the server.
 
+use firesteel_common::retry::{is_retryable, request_pauses};
 use firesteel_sources::catalog::{CatalogError, Properties, Result};
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, StatusCode};
@@ -11,8 +12,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 pub const INSUFFICIENT_PRIVILEGE: &str = "42501";
-const RETRIES_MAX: u32 = 4;
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const RETRIES_MAX: usize = 4;
 
 static HTTP: LazyLock<object_store::Result<HttpClient>> = LazyLock::new(|| {
     ReqwestConnector::default()
@@ -95,13 +95,11 @@ impl Client {
         }
 
         let mut answer = self.send(&method, &url, body).await;
-        for retry in 0..RETRIES_MAX {
-            if !may_repeat
-                || answer.as_ref().is_ok_and(|(status, _)| ![429, 502, 503, 504].contains(&status.as_u16()))
-            {
+        for pause in request_pauses(RETRIES_MAX) {
+            if !may_repeat || answer.as_ref().is_ok_and(|(status, _)| !is_retryable(status.as_u16())) {
                 break;
             }
-            tokio::time::sleep(FIRST_PAUSE * (1 << retry)).await;
+            tokio::time::sleep(pause).await;
             answer = self.send(&method, &url, body).await;
         }
 

@@ -6,6 +6,7 @@ use crate::cluster::{Cluster, now_ms};
 use crate::soft::DriverSigns;
 use crate::tidying::remove_records;
 use firesteel_common::ApplicationId;
+use firesteel_common::retry::Backoff;
 use firesteel_master_core::{ClusterState, Command, HistoryBounds, Outcome, history_excess};
 use futures::StreamExt;
 use futures::stream;
@@ -36,7 +37,7 @@ pub async fn keep(cluster: Cluster, bounds: HistoryBounds) {
     let mut ends: BTreeMap<ApplicationId, Instant> = BTreeMap::new();
     let mut overdue = Overdue::default();
     let mut not_before = Instant::now();
-    let mut retry = RETRY_FIRST;
+    let mut backoff = Backoff::new(RETRY_FIRST, RETRY_MAX);
     loop {
         let now = published.borrow_and_update().clone();
         let mut pause = AGES_LOOK;
@@ -62,11 +63,11 @@ pub async fn keep(cluster: Cluster, bounds: HistoryBounds) {
             if !due.is_empty() && !wait.is_zero() {
                 pause = pause.min(wait);
             } else if write_all(&cluster, due).await {
-                retry = RETRY_FIRST;
+                backoff.reset();
             } else {
+                let retry = backoff.pause();
                 not_before = Instant::now() + retry;
                 pause = pause.min(retry);
-                retry = (retry * 2).min(RETRY_MAX);
             }
         } else {
             ends.clear();

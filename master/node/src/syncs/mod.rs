@@ -21,8 +21,7 @@ use crate::cluster::{Cluster, now_ms, rejected, status};
 use crate::owners::Owned;
 use crate::{actions, always};
 use firesteel_common::sync::{
-    DriverTask, InvalidSync, REGISTRY_OPTIONS, SourceChange, SourceDefinition, SourceType, SyncDefinition,
-    slot_name,
+    DriverTask, InvalidSync, SourceChange, SourceDefinition, SourceType, SyncDefinition, slot_name,
 };
 use firesteel_master_core::{
     AlwaysChange, ClusterState, Command, ManagedSync, Source, SourceCommand, SyncRefusal,

@@ -5,12 +5,11 @@
 
 use super::Glue;
 use crate::client::{MetastoreError, Result};
+use firesteel_common::retry::{is_retryable, request_pauses};
 use firesteel_sources::aws::AwsClient;
 use serde_json::{Value, json};
-use std::time::Duration;
 
-const RETRIES_MAX: u32 = 7;
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const RETRIES_MAX: usize = 7;
 
 /// Such a call was not carried out, and may succeed later.
 const THROTTLED: [&str; 6] = [
@@ -51,12 +50,6 @@ pub fn is_passing(code: &str) -> bool {
     THROTTLED.iter().chain(&PASSING).any(|known| code.starts_with(known))
 }
 
-/// Before the attempt that follows so many retries. Half of it is by chance, so that throttled jobs do not come back together.
-pub async fn pause(retries: u32) {
-    let chance = f64::from(uuid::Uuid::new_v4().as_bytes()[0]) / 512.0;
-    tokio::time::sleep((FIRST_PAUSE * (1 << retries)).mul_f64(0.5 + chance)).await;
-}
-
 /// The error of an answer, and whether the call is worth repeating.
 fn refusal(status: u16, body: &[u8], failed: impl Fn(String) -> String) -> (MetastoreError, bool) {
     let answer: Value = serde_json::from_slice(body).unwrap_or_default();
@@ -72,7 +65,8 @@ fn refusal(status: u16, body: &[u8], failed: impl Fn(String) -> String) -> (Meta
         _ if status == 429 || THROTTLED.iter().any(|known| code.starts_with(known)) => {
             (MetastoreError::Refused(text), true)
         }
-        _ if status >= 500 || is_passing(code) => (MetastoreError::Failed(text), true),
+        _ if is_retryable(status) || is_passing(code) => (MetastoreError::Failed(text), true),
+        _ if status >= 500 => (MetastoreError::Failed(text), false),
         _ if status == 403 || code.starts_with("AccessDenied") => (MetastoreError::Denied(text), false),
         _ => (MetastoreError::Refused(text), false),
     }
@@ -109,7 +103,7 @@ impl Glue {
         let failed = |why: String| format!("Glue at {endpoint} has failed {action}: {why}");
 
         let mut was_repeated = false;
-        let mut retries = 0;
+        let mut pauses = request_pauses(RETRIES_MAX);
         loop {
             let (error, may_pass) = match aws.post("glue", &endpoint, &headers, request.to_string()).await {
                 Err(error) => (MetastoreError::Failed(failed(error.to_string())), true),
@@ -122,12 +116,11 @@ impl Glue {
                 Ok((status, body)) => refusal(status.as_u16(), &body, failed),
             };
 
-            if !may_pass || retries == RETRIES_MAX {
+            let Some(pause) = pauses.next().filter(|_| may_pass) else {
                 return Outcome { answer: Err(error), was_repeated };
-            }
+            };
             was_repeated |= matches!(error, MetastoreError::Failed(_));
-            pause(retries).await;
-            retries += 1;
+            tokio::time::sleep(pause).await;
         }
     }
 }

@@ -8,8 +8,9 @@ pub use expression::expression as glue_expression;
 use crate::client::{BATCH, MetastoreClient, MetastoreError, Result, if_found};
 use crate::model::{Database, Partition, Table};
 use async_trait::async_trait;
-use calls::{Outcome, is_passing, pause};
+use calls::{Outcome, is_passing};
 use datafusion::execution::runtime_env::RuntimeEnv;
+use firesteel_common::retry::request_pauses;
 use firesteel_sources::aws::AwsIdentity;
 use firesteel_sources::partitions::{PartitionFilter, PartitionValues};
 use futures::future::try_join_all;
@@ -30,7 +31,7 @@ const LISTED_MAX: usize = 1000;
 const DELETED_MAX: usize = 25;
 /// A listing of more than a page is read in so many parts at once.
 const SEGMENTS: usize = 4;
-const BATCH_RETRIES_MAX: u32 = 4;
+const BATCH_RETRIES_MAX: usize = 4;
 
 #[derive(Debug)]
 pub struct Glue {
@@ -118,7 +119,7 @@ impl Glue {
 
     /// A batch succeeds although some of its items fail. `done` is the code of those that need nothing more.
     async fn call_batch(&self, action: &str, request: Value, done: &str) -> Result<()> {
-        let mut retries = 0;
+        let mut pauses = request_pauses(BATCH_RETRIES_MAX);
         loop {
             let answer = self.call(action, request.clone()).await?;
             let code =
@@ -131,11 +132,10 @@ impl Glue {
             if code(error).starts_with("AccessDenied") {
                 return Err(MetastoreError::Denied(text));
             }
-            if !is_passing(&code(error)) || retries == BATCH_RETRIES_MAX {
+            let Some(pause) = pauses.next().filter(|_| is_passing(&code(error))) else {
                 return Err(MetastoreError::Failed(text));
-            }
-            pause(retries).await;
-            retries += 1;
+            };
+            tokio::time::sleep(pause).await;
         }
     }
 
@@ -167,20 +167,19 @@ impl Glue {
         let mut found = Vec::new();
         for batch in wanted.chunks(LISTED_MAX) {
             let mut keys: Value = batch.iter().map(|values| json!({ "Values": values })).collect();
-            let mut retries = 0;
+            let mut pauses = request_pauses(BATCH_RETRIES_MAX);
             while !items(&keys).is_empty() {
                 let mut answer =
                     self.call("BatchGetPartition", of_table(table, "PartitionsToGet", keys.clone())).await?;
                 found.extend_from_slice(items(&answer["Partitions"]));
 
                 if items(&answer["UnprocessedKeys"]).len() >= items(&keys).len() {
-                    if retries == BATCH_RETRIES_MAX {
+                    let Some(pause) = pauses.next() else {
                         return Err(MetastoreError::Failed(
                             "Glue has returned none of the partitions; try again".to_owned(),
                         ));
-                    }
-                    pause(retries).await;
-                    retries += 1;
+                    };
+                    tokio::time::sleep(pause).await;
                 }
                 keys = answer["UnprocessedKeys"].take();
             }

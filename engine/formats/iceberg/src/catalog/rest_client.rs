@@ -1,5 +1,6 @@
 //! Requests to a REST catalog: its configuration, and the login.
 
+use firesteel_common::retry::{is_retryable, request_pauses};
 use firesteel_lake::error::{self, invalid};
 use firesteel_lake::{Properties, Result};
 use firesteel_sources::aws::{AwsClient, AwsIdentity, role_of_catalog};
@@ -16,8 +17,7 @@ use std::time::Duration;
 /// By the properties of their catalogs, so that a statement needs no login of its own.
 static SESSIONS: Mutex<BTreeMap<Properties, Arc<Session>>> = Mutex::new(BTreeMap::new());
 
-const RETRIES_MAX: u32 = 5;
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const RETRIES_MAX: usize = 5;
 /// Between the levels of a namespace in a path, unless the server names another.
 const SEPARATOR: &str = "%1F";
 
@@ -136,12 +136,12 @@ impl RestClient {
         body: (&str, String),
     ) -> Result<Response> {
         let retries = if method == Method::GET { RETRIES_MAX } else { 0 };
-        for retry in 0..retries {
+        for pause in request_pauses(retries) {
             match self.send_once(session, method.clone(), url, body.clone()).await {
-                Ok(response) if ![408, 429, 500, 502, 503, 504].contains(&response.status.as_u16()) => {
+                Ok(response) if !is_retryable(response.status.as_u16()) => {
                     return Ok(response);
                 }
-                _ => tokio::time::sleep(FIRST_PAUSE * (1 << retry)).await,
+                _ => tokio::time::sleep(pause).await,
             }
         }
         self.send_once(session, method, url, body).await
