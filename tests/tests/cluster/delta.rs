@@ -69,6 +69,9 @@ fn a_quoted_path_reads_a_table_and_no_parquet_write_bypasses_the_log() {
             "CREATE TABLE plain (n BIGINT) USING parquet LOCATION 'lake/t'; INSERT INTO plain VALUES (1)",
             "Delta",
         ),
+        ("INSERT OVERWRITE DIRECTORY 'lake/t' USING parquet SELECT 1 AS n", "Delta"),
+        ("INSERT OVERWRITE plain VALUES (1)", "Delta"),
+        ("CREATE OR REPLACE TABLE plain USING csv LOCATION 'lake/t' AS SELECT 1 AS n", "Delta"),
         ("SELECT * FROM parquet.`lake/t`", "Delta"),
         ("CREATE TEMP VIEW v AS SELECT 1; SELECT * FROM v VERSION AS OF 0", "no lake table"),
     ] {

@@ -134,6 +134,7 @@ fn tables_of_catalogs_of_the_warehouse_and_in_directories_are_read_and_written()
             format!(
                 "CREATE TABLE plain_{name} (n BIGINT) USING parquet LOCATION 'of_{name}'; INSERT INTO plain_{name} VALUES (1)"
             ),
+            format!("INSERT OVERWRITE DIRECTORY 'of_{name}' USING parquet SELECT 1 AS n"),
             format!("SELECT * FROM parquet.`./of_{name}`"),
         ] {
             let refused = run(&statement);

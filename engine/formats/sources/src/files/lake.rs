@@ -33,9 +33,9 @@ impl LakeTable {
         tables
     }
 
-    /// The table whose directory this is, if it is of a supported format.
+    /// The table whose directory this is.
     pub async fn at(store: &dyn ObjectStore, directory: &Path) -> Option<Self> {
-        let of_metadata = async |name: &str| {
+        let of_metadata = async |name: &'static str| {
             let mut files = store.list(Some(&directory.clone().join(name)));
             while let Some(Ok(file)) = files.next().await {
                 if let Some(table) = Self::find(directory, &[file]).pop() {
@@ -44,8 +44,9 @@ impl LakeTable {
             }
             None
         };
-        let found = futures::join!(of_metadata("_delta_log"), of_metadata("metadata"), of_metadata("schema"));
-        found.0.or(found.1).or(found.2)
+        let found =
+            futures::future::join_all(["_delta_log", "metadata", "schema", ".hoodie"].map(of_metadata));
+        found.await.into_iter().flatten().next()
     }
 
     /// As `format(…)` takes it.

@@ -155,6 +155,21 @@ pub fn create_table_as(
     Ok(())
 }
 
+/// Replaces the files of a managed table, which may have been a lake table: `keep_replaced` has its copy then.
+fn overwrite_managed(
+    cx: &StatementContext<'_>,
+    format: &str,
+    location: &str,
+    request: &WriteRequest,
+) -> Result<(), Condition> {
+    cx.check_format(format)?;
+    super::write::check_given_options(format, request)?;
+
+    let path = cx.data_path(location)?;
+    let destination = Destination { is_undoable: true, ..Destination::directory(&path) };
+    write_files(cx, &cx.resolve(&request.input)?, format, destination, request)
+}
+
 fn write_and_store(
     cx: &StatementContext<'_>,
     name: &TableName,
@@ -206,6 +221,9 @@ fn write_and_store(
     let is_in_commit = declared.is_in_metastore() && firesteel_spark_files::is_built_in(&format);
     let written = match is_in_commit {
         true => write_with_entry(cx, &declared, old, &request),
+        false if is_managed && !is_exclusive => {
+            overwrite_managed(cx, &format, &location, &request).map(|()| false)
+        }
         false => FileConnector.save(cx, &format, Some(&location), request).map(|()| false),
     };
 
@@ -265,7 +283,11 @@ fn write_with_entry(
     let entry = Arc::new(NewEntry::new(new.clone(), old.cloned(), kept));
 
     let path = cx.data_path(&files.location)?;
-    let destination = Destination { change: Some(Arc::clone(&entry) as _), ..Destination::directory(&path) };
+    let destination = Destination {
+        change: Some(Arc::clone(&entry) as _),
+        is_undoable: files.is_managed,
+        ..Destination::directory(&path)
+    };
     write_files(cx, &cx.resolve(&request.input)?, &files.format, destination, request)?;
 
     let Some(replaced) = cx.wait(entry.replaced.lock())?.take() else { return Ok(false) };

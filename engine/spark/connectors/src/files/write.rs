@@ -23,14 +23,15 @@ pub struct Destination<'a> {
     pub path: &'a str,
     /// The values of the partitions that an overwrite is limited to, as the names of directories have them.
     pub replaced: Vec<(String, String)>,
-    /// See [`FileWrite`] for these two.
+    /// See [`FileWrite`] for these three.
     pub change: Option<Arc<dyn CatalogChange>>,
     pub is_one_partition: bool,
+    pub is_undoable: bool,
 }
 
 impl<'a> Destination<'a> {
     pub fn directory(path: &'a str) -> Self {
-        Self { path, replaced: Vec::new(), change: None, is_one_partition: false }
+        Self { path, replaced: Vec::new(), change: None, is_one_partition: false, is_undoable: false }
     }
 }
 
@@ -53,7 +54,7 @@ pub fn write_files(
     destination: Destination<'_>,
     request: &WriteRequest,
 ) -> Result<(), Condition> {
-    let Destination { path, replaced, change, is_one_partition } = destination;
+    let Destination { path, replaced, change, is_one_partition, is_undoable } = destination;
     let WriteRequest { partition_by, options, .. } = request;
     cx.check_no_transaction("a write of plain files")?;
     cx.authorize_path(path, PathAccess::PlainWrite)?;
@@ -97,6 +98,7 @@ pub fn write_files(
         arrangement,
         change,
         is_one_partition,
+        is_undoable,
     };
 
     let Some(plan) = cx.with_files(async |files| files.write(format, plan, write).await)? else {

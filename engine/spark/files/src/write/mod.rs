@@ -90,6 +90,8 @@ pub struct FileWrite<'a> {
     pub change: Option<Arc<dyn CatalogChange>>,
     /// `path` is the directory of the partition that all rows are in.
     pub is_one_partition: bool,
+    /// Whether the warehouse keeps a copy of what is there, so that even a lake table may be overwritten.
+    pub is_undoable: bool,
 }
 
 impl FileWrite<'_> {
@@ -112,13 +114,16 @@ impl FileWrite<'_> {
             return Err(Condition::new("PATH_ALREADY_EXISTS", "42K04", message).with("outputPath", path));
         }
         if !needs_new
-            && *self.mode != SaveMode::Overwrite
+            && !self.is_undoable
             && let Some(table) = LakeTable::at(store.as_ref(), &address.path()?).await
         {
             let (path, format, name) = (address.shown(), table.format, table.format_name());
-            let message = format!(
-                "{path} is a table of {format}, which would never show these rows; write them with format(\"{name}\")"
-            );
+            let harm = match self.mode {
+                SaveMode::Overwrite => "which plain files would destroy",
+                _ => "which would never show these rows",
+            };
+            let message =
+                format!("{path} is a table of {format}, {harm}; write with format(\"{name}\"), or elsewhere");
             return Err(Condition::new(
                 if name == "delta" { "DELTA_INVALID_FORMAT" } else { "LAKE_INVALID_FORMAT" },
                 "42000",

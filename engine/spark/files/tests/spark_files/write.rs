@@ -33,6 +33,7 @@ async fn write(context: &SessionContext, case: &Value, mode: SaveMode, root: &Pa
             arrangement: Default::default(),
             change: None,
             is_one_partition: false,
+            is_undoable: false,
         };
         files.write(case["format"].as_str().expect("a format"), scan.plan, write).await
     })
