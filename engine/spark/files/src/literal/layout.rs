@@ -1,6 +1,6 @@
 //! Where the table is in a CSV file, by its first rows: the separator and the header. Pure.
 
-use super::columns::is_typed;
+use super::columns::{is_missing, is_typed};
 use super::{shown, unclear};
 use firesteel_spark_functions::formats::options::Dialect;
 use firesteel_spark_tree::Condition;
@@ -63,8 +63,33 @@ impl Sample {
         header.len() > 1 && rows.iter().all(fits)
     }
 
-    /// Fails if the row that would be the header may be something else.
+    /// The text in the first row of a column of numbers or dates, if that row has none of those itself.
+    fn unit(&self) -> Option<&str> {
+        let (first, rest) = self.table().1.split_first()?;
+        if first.iter().any(|value| is_typed(value)) {
+            return None;
+        }
+
+        let is_given = |value: &&String| !value.is_empty() && !is_missing(value);
+        let is_typed_below = |column: usize| {
+            let values = Vec::from_iter(rest.iter().filter_map(|row| row.get(column)).filter(is_given));
+            values.len() > 1 && values.iter().all(|value| is_typed(value))
+        };
+        let (_, unit) =
+            first.iter().enumerate().find(|(at, value)| is_given(value) && is_typed_below(*at))?;
+        Some(unit)
+    }
+
+    /// Fails if the row that would be the header may be something else, or may go on in the next row.
     pub fn check_header(&self) -> Result<(), Condition> {
+        if let Some(unit) = self.unit() {
+            return Err(unclear(format!(
+                "the row below the header may hold units or further names, because it has '{}' above numbers or \
+                 dates; delete it, or say WITH (header true) if it is data",
+                shown(unit.as_bytes())
+            )));
+        }
+
         let (header, _) = self.table();
         let cause = match header.iter().find(|name| is_typed(name)) {
             Some(value) => format!("it has the value '{}'", shown(value.as_bytes())),
