@@ -106,7 +106,8 @@ fn idle_shell(settings: &[&str]) {
         Terminal::start(at_home(&cluster, &["sql"].into_iter().chain(settings).collect::<Vec<_>>()));
     shell.until("sql> ");
     enter(&mut shell, "CACHE TABLE kept AS SELECT * FROM 'sal\t';\r", "s\r\n");
-    enter(&mut shell, "FROM kep;\r", "`kep` cannot be found");
+    enter(&mut shell, "FROM kep;\r", "did you mean kept?");
+    enter(&mut shell, "FROM sales;\r", "write FROM 'sales.csv'");
     std::fs::remove_file(cluster.dir().join("home/sales.csv")).unwrap();
     let status = wait_for("an idle shell without executors", Duration::from_secs(60), || {
         let status = named_application(&cluster, "shell");

@@ -11,6 +11,7 @@ mod describe_json;
 mod errors;
 mod functions;
 mod grants;
+mod hints;
 pub mod local;
 mod lookup;
 mod memory_table;

@@ -548,7 +548,7 @@ impl<'a> Names<'a> {
                 self.cx.check_format(format)?;
                 return Err(super::no_table(name));
             }
-            (None, _) => return Err(super::no_table(name)),
+            (None, _) => return Err(super::hints::no_table_with_hint(self.cx, name)),
         };
         let travels = TIME_TRAVEL.iter().any(|key| options.contains_key(*key));
         if travels && !self.cx.is_versioned(&table) {
