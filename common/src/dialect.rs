@@ -1,6 +1,6 @@
 //! Each SQL application records that its script is Spark's SQL.
 //!
-//! Up to release 0.6, a script without that record was DataFusion's SQL. Much text is valid in both and gives other
+//! Up to release 0.5, a script without that record was DataFusion's SQL. Much text is valid in both and gives other
 //! rows, so such an application fails, and never runs with another meaning.
 
 use crate::settings::DIALECT;

@@ -32,7 +32,7 @@ pub const CONSOLE_SCRIPT: &str = "console.sql";
 /// The last line that the console adds to a script. As a comment it leaves the numbers of lines alone.
 pub const CONSOLE_MARK: &str = "\n-- tables of the console: []";
 
-/// The script as it was typed, if it comes from the console. Masters of release 0.6 list tables in the brackets.
+/// The script as it was typed, if it comes from the console. Masters of release 0.5 list tables in the brackets.
 pub fn typed_in_console(script: &str) -> Option<&str> {
     let (typed, rest) = script.rsplit_once(CONSOLE_MARK.trim_end_matches(']'))?;
     (!rest.contains('\n')).then_some(typed)

@@ -505,8 +505,8 @@ mod tests {
                 > Use::No
         };
         let script = |text: &str| of(Work::Script { text: text.into() });
-        assert!(script("CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION 'S3://b/t/'"));
-        assert!(script("COPY t TO 's3a://b/t/'") && !script("SELECT 's3' FROM 'gs://b/t'"));
+        assert!(script("CREATE TABLE t USING parquet LOCATION 'S3://b/t/'"));
+        assert!(script("FROM 's3a://b/t/'") && !script("SELECT 's3' FROM 'gs://b/t'"));
         let program = Program { pyspark: None, name: "s3://".into(), arguments: vec![], files: vec![] };
         assert!(!of(Work::Program { program, files: vec![], not_here: None }));
     }

@@ -23,7 +23,7 @@ pub struct Form {
     /// What relative paths start from.
     pub directory: String,
     pub script: String,
-    /// The page sends none; one of release 0.6 that is still open does.
+    /// The page sends none; one of release 0.5 that is still open does.
     dialect: String,
     name: String,
     executors: String,

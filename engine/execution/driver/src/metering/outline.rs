@@ -1,11 +1,9 @@
 //! A stage in words for people: its name, its operators, and how much its scans have to read.
 
 use crate::progress::summary;
-use datafusion::functions_table::generate_series::GenericSeriesState;
 use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::HashJoinExec;
-use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, StatisticsArgs, displayable};
 use datafusion_distributed::{DistributedLeafExec, NetworkBoundaryExt, NetworkBroadcastExec};
 use firesteel_common::redacted;
@@ -168,7 +166,7 @@ fn only_table(node: &Arc<dyn ExecutionPlan>) -> Option<String> {
 fn table_name(node: &Arc<dyn ExecutionPlan>) -> String {
     match split_scan(node) {
         Some(scan) => scan.table_name(),
-        None if matches!(node.name(), "RangeExec" | "LazyMemoryExec") => "range".to_owned(),
+        None if node.name() == "RangeExec" => "range".to_owned(),
         None => "values".to_owned(),
     }
 }
@@ -177,13 +175,5 @@ fn table_size(node: &Arc<dyn ExecutionPlan>) -> Load {
     let statistics = node.statistics_from_inputs(&[], &StatisticsArgs::new()).ok();
     let rows = statistics.and_then(|statistics| statistics.num_rows.get_value().map(|rows| *rows as u64));
     let bytes = split_scan(node).map_or(0, |scan| scan.bytes());
-    Load::Table { rows: rows.or_else(|| series_rows(node)).unwrap_or(0), bytes }
-}
-
-/// `generate_series` has no statistics.
-fn series_rows(node: &Arc<dyn ExecutionPlan>) -> Option<u64> {
-    let generator = node.downcast_ref::<LazyMemoryExec>()?.generators().first()?.read();
-    let series = generator.as_any().downcast_ref::<GenericSeriesState<i64>>()?;
-    let distance = series.end().abs_diff(*series.start()).saturating_add(series.include_end().into());
-    Some(distance.div_ceil(series.step().unsigned_abs().max(1)))
+    Load::Table { rows: rows.unwrap_or(0), bytes }
 }

@@ -18,7 +18,7 @@ pub(super) fn no_table_with_hint(cx: &StatementContext<'_>, name: &[String]) -> 
     let mut files = EXTENSIONS.iter().map(|extension| format!("{table}.{extension}"));
     if let Some(file) = files.find(|file| Path::new(&cx.absolute(file)).is_file()) {
         error.message += &format!("; for the file, write FROM '{file}'");
-    } else if let Some(similar) = nearest(table, known_names(cx, name)) {
+    } else if let Some(similar) = nearest(table, known_names(cx, name).into_iter()) {
         error.message += &format!("; did you mean {similar}?");
     }
     error
