@@ -57,7 +57,12 @@ class Deployment:
         return json.loads(self.submit(*arguments, "-o", "json"))
 
     def get(self, path, **headers):
-        request = urllib.request.Request(self.master["ui"] + path, headers=headers)
+        return self.open(urllib.request.Request(self.master["ui"] + path, headers=headers))
+
+    def post(self, path, form):
+        return self.open(urllib.request.Request(self.master["ui"] + path, form.encode(), {"Origin": self.master["ui"]}))
+
+    def open(self, request):
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
             return response.read().decode()
 
