@@ -6,12 +6,10 @@ use crate::audit::By;
 use crate::cluster::{Cluster, now_ms, rejected};
 use crate::soft::Soft;
 use crate::status::driver_update;
-use crate::{actions, billing, exclusions};
+use crate::{billing, exclusions};
 use firesteel_common::ApplicationId;
 use firesteel_common::redacted_code;
-use firesteel_master_core::{
-    Application, ClusterState, Command, Outcome, Rejection, Traffic, shuffle_workers,
-};
+use firesteel_master_core::{Application, Command, Outcome, Rejection, Traffic, shuffle_workers};
 use firesteel_proto::{convert, v1};
 use prost::Message;
 use std::collections::BTreeSet;

@@ -10,7 +10,7 @@ use firesteel_common::placement::Equipment;
 use firesteel_common::{
     AXES, ApplicationId, ApplicationSpec, ProcessId, Resources, Secret, WorkerId, WorkerStatus, is_host,
 };
-use firesteel_master_core::{ClusterState, Command, Launch, desired, is_drained};
+use firesteel_master_core::{Command, Launch, desired, is_drained};
 use firesteel_proto::{convert, v1};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
