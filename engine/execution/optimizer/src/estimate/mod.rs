@@ -14,7 +14,8 @@ use datafusion::common::DFSchema;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion, TreeNodeVisitor};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::grouping_set_to_exprlist;
-use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, Join, JoinType, LogicalPlan};
+use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, Join, JoinType, LogicalPlan, TableScan};
+use std::collections::BTreeSet;
 use values::combinations;
 
 /// What a list is guessed to have.
@@ -85,6 +86,9 @@ impl Estimate {
                 let rows = rows_of(scan).filter(|rows| costs.takes_guesses || !rows.is_guess)?;
                 // The conditions of a shared part have dropped its rows before they were stored.
                 let mut estimate = leaf(if is_shared(scan) { rows.kept } else { rows.read }, rows.columns);
+                let tested = Size::of_scan(estimate.size.rows, bytes_only_tested(scan));
+                estimate.size.cost += tested.cost;
+                estimate.size.avoidable_cost += tested.avoidable_cost;
                 estimate.size.unfiltered_rows = rows.read;
                 estimate.with_rows(rows.kept.min(scan.fetch.unwrap_or(usize::MAX) as f64))
             }
@@ -224,6 +228,18 @@ impl Estimate {
     fn pad(&mut self) {
         self.columns.iter_mut().for_each(|values| values.nulls = values.nulls.max(0.5));
     }
+}
+
+/// The bytes of a row's columns that a scan reads for its own conditions, and does not hand on.
+fn bytes_only_tested(scan: &TableScan) -> f64 {
+    let tested = scan.filters.iter().flat_map(Expr::column_refs).map(|column| column.name.as_str());
+    let schema = scan.source.schema();
+    BTreeSet::from_iter(tested)
+        .into_iter()
+        .filter(|name| !scan.projected_schema.has_column_with_unqualified_name(name))
+        .filter_map(|name| schema.field_with_name(name).ok())
+        .map(|field| bytes_of(field.data_type()))
+        .sum()
 }
 
 fn rows_at_most(node: &LogicalPlan) -> Option<f64> {
