@@ -127,7 +127,11 @@ async fn an_ambiguous_file_is_refused_until_its_option_decides() {
         ("shop,amount\na,\"1,250\"", ("decimal", "."), "shop STRING, amount INT\na|1250"),
         ("1,150\n2,50", ("header", "false"), "_c0 INT, _c1 INT\n1|150\n2|50"),
         ("shop,2026\na,1", ("header", "true"), "shop STRING, 2026 INT\na|1"),
-        ("shop,n\n,EUR\na,1\nb,2", ("header", "true"), "shop STRING, n STRING\nNULL|EUR\na|1\nb|2"),
+        (
+            "n\nEUR\n1\n2",
+            ("header", "true"),
+            "n STRING\n1\n2\nEUR\nnotice: t.csv: n is read as text, because of the value 'EUR'",
+        ),
         ("day\n01/02/2026", ("dateFormat", "d/M/yyyy"), "day DATE\n2026-02-01"),
         ("a,b;c\nx,y;z", ("sep", ";"), "a,b STRING, c STRING\nx,y|z"),
         ("amount\n1,50\n2,75", ("sep", ";"), "amount DOUBLE\n1.5\n2.75"),
