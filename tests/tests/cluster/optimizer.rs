@@ -435,3 +435,40 @@ fn all_tasks_share_each_input_of_a_union_and_many_kept_rows() {
         assert_eq!(plan.contains("tasks=2"), has_tasks, "{plan}");
     }
 }
+
+#[test]
+fn not_in_looks_for_nulls_unless_the_files_have_counted_none() {
+    let dir = tempfile::tempdir().unwrap();
+    let write = |name: &str, query: &str| {
+        format!("INSERT OVERWRITE DIRECTORY '{}/{name}' USING parquet {query};", dir.path().display())
+    };
+    let files = [
+        write("whole/a", "SELECT id AS k FROM range(4)"),
+        write("holes", "SELECT nullif(id, 1) AS k FROM range(3)"),
+        write("few", "SELECT id AS k FROM range(2)"),
+        write("whole/b", "SELECT 1 AS other"),
+    ];
+    let view = |name: &str, path: &str| {
+        let options = format!("path '{}/{path}', recursiveFileLookup true", dir.path().display());
+        format!("CREATE TEMP VIEW {name} (k BIGINT) USING parquet OPTIONS ({options});")
+    };
+    let views = [view("t", "whole/a"), view("lacking", "whole"), view("holes", "holes"), view("few", "few")];
+    local(dir.path(), &files.concat());
+
+    for (rows, subquery, is_checked, count) in [
+        ("t", "FROM few", false, 2),
+        ("t", "FROM holes", true, 0),
+        ("holes", "FROM few", true, 1),
+        ("lacking", "FROM few", true, 2),
+        ("t", "SELECT nullif(k, 0) FROM few", true, 0),
+        ("t", "SELECT few.k FROM t LEFT JOIN few ON t.k = few.k", true, 0),
+    ] {
+        let query = format!("SELECT count(*) AS n FROM {rows} WHERE k NOT IN ({subquery});");
+        let script = format!("{SPREAD_SMALL_TABLES}{SMALL}{} EXPLAIN {query} {query}", views.concat());
+        let arguments =
+            ["--master=local[2]", "--conf=firesteel.scan.bytesPerPartition=1k", "-o", "csv", "-e", &script];
+        let output = crate::local_mode::run_alone(&binary("submit"), dir.path(), &arguments).stdout;
+        assert_eq!(output.contains("known_rows"), is_checked, "{output}");
+        assert!(output.ends_with(&format!("n\n{count}\n")), "{output}");
+    }
+}

@@ -37,7 +37,7 @@ impl CollectedRows {
             None => self.columns.clone(),
         };
         let rows = self.rows.num_rows().max(1) as f64;
-        Rows { read: rows, kept: rows, columns, is_guess: false }
+        Rows { read: rows, kept: rows, columns, is_guess: false, without_nulls: Vec::new() }
     }
 }
 

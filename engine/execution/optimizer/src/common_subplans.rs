@@ -54,7 +54,13 @@ fn share(found: &Found, name: String) -> Result<(Shared, LogicalPlan)> {
     let Estimate { size, columns, .. } = found.estimate.clone();
     let table = with_rows(
         Arc::clone(&part.rows) as _,
-        Rows { read: size.unfiltered_rows, kept: size.rows, columns, is_guess: false },
+        Rows {
+            read: size.unfiltered_rows,
+            kept: size.rows,
+            columns,
+            is_guess: false,
+            without_nulls: Vec::new(),
+        },
     );
     Ok((part, LogicalPlanBuilder::scan(name, provider_as_source(table), None)?.build()?))
 }

@@ -10,6 +10,7 @@ mod fusion;
 mod group_keys;
 mod grouping;
 mod join_order;
+mod null_checks;
 mod offset_keys;
 mod paths;
 mod pruning;
@@ -19,6 +20,7 @@ mod sides;
 mod skew;
 mod statistics;
 
+pub use null_checks::{kind_of_rows, passing_kinds};
 pub use pruning::SideRunner;
 pub use sampled::with_sampled_inputs_shared;
 pub use shared::{Shared, SharedRows, materialized, materialized_parts};
@@ -115,6 +117,9 @@ impl<'a> Improver<'a> {
                 return Ok(Improved::of(plan));
             }
             let mut improved = self.pruned(plan).await?;
+            if self.orders_joins() {
+                improved = improved.after(Rule::JoinOrder, null_checks::rewrite)?;
+            }
             if self.rules.contains(Rule::SubplanFusion) {
                 (improved.plan, improved.shared) = fusion::extract(improved.plan, self).await?;
                 if !improved.shared.is_empty() {

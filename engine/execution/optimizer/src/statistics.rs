@@ -6,16 +6,18 @@ use crate::shared::SharedRows;
 use async_trait::async_trait;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::{ScanArgs, ScanResult, Session, TableProvider};
+use datafusion::common::stats::Precision;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
-use datafusion::common::{Constraints, DFSchema};
+use datafusion::common::{ColumnStatistics, Constraints, DFSchema};
 use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::unnormalize_cols;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableProviderFilterPushDown, TableScan, TableType};
+use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::filter::FilterExec;
-use datafusion::physical_plan::projection::ProjectionExec;
+use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::statistics::StatisticsContext;
 use datafusion::physical_plan::{ExecutionPlan, StatisticsArgs};
 use firesteel_macros::outline_futures;
@@ -56,6 +58,8 @@ pub struct Rows {
     pub columns: Vec<Values>,
     /// Whether only the size of its files is known.
     pub is_guess: bool,
+    /// The columns in which all its files have counted no NULL.
+    pub without_nulls: Vec<String>,
 }
 
 pub fn rows_of(scan: &TableScan) -> Option<Rows> {
@@ -141,9 +145,11 @@ fn rows(
     wanted: &DFSchema,
 ) -> Option<Rows> {
     // DataFusion's guess at a filter would blur what the files say.
-    let (mut source, mut filters_itself) = (planned, false);
+    let (mut source, mut filters_itself, mut computes) = (planned, false, false);
     while source.is::<FilterExec>() || source.is::<ProjectionExec>() {
         filters_itself |= source.is::<FilterExec>();
+        computes |=
+            source.downcast_ref::<ProjectionExec>().is_some_and(|projection| !only_selects(projection));
         source = source.children().into_iter().next()?;
     }
     let statistics = StatisticsContext::new().compute(source.as_ref(), &StatisticsArgs::new()).ok()?;
@@ -151,6 +157,9 @@ fn rows(
     let read = counted.or_else(|| guessed_rows(source))?.max(1.0);
     let schema = DFSchema::try_from(source.schema()).ok()?;
     let columns = statistics.column_statistics.iter().zip(schema.fields());
+    let has_no_null = |known: &ColumnStatistics| !computes && known.null_count == Precision::Exact(0);
+    let without_nulls = columns.clone().filter(|(known, _)| has_no_null(known));
+    let without_nulls = without_nulls.map(|(_, field)| field.name().clone()).collect();
     let mut columns: Vec<_> =
         columns.map(|(known, field)| Values::of(known, field.data_type(), read)).collect();
     let mut kept = read;
@@ -164,7 +173,13 @@ fn rows(
     }
     let column = |name: &str| columns.get(schema.index_of_column_by_name(None, name)?).copied();
     let columns = wanted.fields().iter().map(|field| column(field.name()).unwrap_or(Values::unknown(read)));
-    Some(Rows { read, kept, columns: columns.collect(), is_guess: counted.is_none() })
+    Some(Rows { read, kept, columns: columns.collect(), is_guess: counted.is_none(), without_nulls })
+}
+
+fn only_selects(projection: &ProjectionExec) -> bool {
+    let name =
+        |expr: &ProjectionExpr| expr.expr.downcast_ref::<Column>().map(|column| column.name().to_owned());
+    projection.expr().iter().all(|expr| name(expr).as_ref() == Some(&expr.alias))
 }
 
 #[async_trait]

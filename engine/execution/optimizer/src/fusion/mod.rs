@@ -66,7 +66,13 @@ async fn fuse(
     let Some(Estimate { size, columns, .. }) = Estimate::of(&ordered, costs) else { return Ok(None) };
 
     let part = Shared::new(ordered, name.clone())?;
-    let rows = Rows { read: size.unfiltered_rows, kept: size.rows, columns, is_guess: false };
+    let rows = Rows {
+        read: size.unfiltered_rows,
+        kept: size.rows,
+        columns,
+        is_guess: false,
+        without_nulls: Vec::new(),
+    };
     let table = provider_as_source(with_rows(Arc::clone(&part.rows) as _, rows));
     let scan = named(LogicalPlanBuilder::scan(name, table, None)?.build()?, fused.plan.schema().columns())?;
 

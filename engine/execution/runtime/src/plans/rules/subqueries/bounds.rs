@@ -1,13 +1,13 @@
 //! `value < ANY (subquery)` and `ALL`, by the smallest and the largest row.
 
 use super::correlated::fresh;
-use super::not_in::kind_of_rows;
 use datafusion::common::{ScalarValue, not_impl_err};
 use datafusion::error::Result;
 use datafusion::functions_aggregate::expr_fn::{max, min};
 use datafusion::logical_expr::{
     Expr, LogicalPlan, LogicalPlanBuilder, Operator, Subquery, binary_expr, lit, scalar_subquery, when,
 };
+use firesteel_optimizer::kind_of_rows;
 use std::sync::Arc;
 
 /// Whether there is a NULL that may be equal, or greater, or less: among the rows, or the value itself unless there are none.

@@ -8,12 +8,12 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Column, DFSchema};
 use datafusion::error::Result;
-use datafusion::functions_aggregate::expr_fn::count;
 use datafusion::logical_expr::expr::InSubquery;
 use datafusion::logical_expr::{
-    Aggregate, Distinct, Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, col, lit, not_exists,
-    out_ref_col, scalar_subquery, when,
+    Aggregate, Distinct, Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, not_exists, out_ref_col,
+    scalar_subquery,
 };
+use firesteel_optimizer::{kind_of_rows, passing_kinds};
 use std::sync::Arc;
 
 /// What the subquery's rows are called.
@@ -36,7 +36,7 @@ pub fn by_anti_join(condition: &InSubquery, schema: &DFSchema) -> Result<Option<
         _ => Ok(Transformed::no(part)),
     })?;
     let equal = keys.filter(outside.data.eq(Expr::Column(Column::new(Some(ROWS), KEY))))?.build()?;
-    let passes_below = when(Expr::clone(value).is_null(), lit(1_i64)).otherwise(lit(2_i64))?;
+    let passes_below = passing_kinds(Expr::clone(value))?;
     let kind = scalar_subquery(Arc::new(kind_of_rows(rows)?));
     Ok(Some(not_exists(Arc::new(equal)).and(kind.lt(passes_below))))
 }
@@ -49,17 +49,6 @@ fn copies_in(plan: &LogicalPlan) -> Result<usize> {
         Ok(TreeNodeRecursion::Continue)
     })?;
     Ok(copies)
-}
-
-/// One row. 0: the plan has none. 1: it has some, and no NULL. 2: it has a NULL.
-pub fn kind_of_rows(plan: &LogicalPlan) -> Result<LogicalPlan> {
-    let first = plan.schema().columns().into_iter().next();
-    let key = first.map_or_else(|| lit(1_i64), Expr::Column);
-    let (all, known) = (col("all_rows"), col("known_rows"));
-    let kind =
-        when(all.clone().eq(lit(0_i64)), lit(0_i64)).when(all.eq(known), lit(1_i64)).otherwise(lit(2_i64))?;
-    let counts = [count(lit(1_i64)).alias("all_rows"), count(key).alias("known_rows")];
-    LogicalPlanBuilder::from(plan.clone()).aggregate(Vec::<Expr>::new(), counts)?.project([kind])?.build()
 }
 
 /// Whether it follows from the columns of its row alone.
