@@ -70,6 +70,14 @@ fn a_quoted_path_reads_a_table_and_no_parquet_write_bypasses_the_log() {
             "Delta",
         ),
         ("INSERT OVERWRITE DIRECTORY 'lake/t' USING parquet SELECT 1 AS n", "Delta"),
+        (
+            "INSERT OVERWRITE DIRECTORY 'lake/t/_delta_log' USING json SELECT 1 AS n",
+            "lies in a table of Delta",
+        ),
+        (
+            "INSERT OVERWRITE DIRECTORY 'lake/t/p=1/q=2' USING parquet SELECT 1 AS n",
+            "lies in a table of Delta",
+        ),
         ("INSERT OVERWRITE plain VALUES (1)", "Delta"),
         ("CREATE OR REPLACE TABLE plain USING csv LOCATION 'lake/t' AS SELECT 1 AS n", "Delta"),
         ("SELECT * FROM parquet.`lake/t`", "Delta"),

@@ -49,6 +49,17 @@ impl LakeTable {
         found.await.into_iter().flatten().next()
     }
 
+    /// The table whose directory this is, or that keeps its data or metadata there.
+    pub async fn around(store: &dyn ObjectStore, directory: &Path) -> Option<Self> {
+        let names = Vec::from_iter(directory.parts());
+        let inner = names.iter().rev().take_while(|name| may_be_in_table(name.as_ref())).count();
+        let candidates = (0..=inner).map(|up| Path::from_iter(names[..names.len() - up].iter().cloned()));
+        let candidates =
+            Vec::from_iter(candidates.filter(|path| path.parts_count() > 0 || path == directory));
+        let found = futures::future::join_all(candidates.iter().map(|path| Self::at(store, path)));
+        found.await.into_iter().flatten().next()
+    }
+
     /// As `format(…)` takes it.
     pub fn format_name(&self) -> String {
         self.format.trim_end_matches(" Lake").to_lowercase()
@@ -67,6 +78,12 @@ impl LakeTable {
         );
         SourceError::new("0A000", message)
     }
+}
+
+/// Whether lake tables have subdirectories of this name. Above others, no table is looked for: it costs requests.
+fn may_be_in_table(name: &str) -> bool {
+    let own = ["data", "metadata", "_delta_log", "_change_data", "schema", "snapshot", "manifest", ".hoodie"];
+    name.contains('=') || name.starts_with("bucket-") || own.contains(&name)
 }
 
 /// The format whose metadata has this path within a table.

@@ -115,15 +115,17 @@ impl FileWrite<'_> {
         }
         if !needs_new
             && !self.is_undoable
-            && let Some(table) = LakeTable::at(store.as_ref(), &address.path()?).await
+            && let Some(table) = LakeTable::around(store.as_ref(), &address.path()?).await
         {
             let (path, format, name) = (address.shown(), table.format, table.format_name());
+            let relation = if table.directory == address.path()? { "is" } else { "lies in" };
             let harm = match self.mode {
                 SaveMode::Overwrite => "which plain files would destroy",
                 _ => "which would never show these rows",
             };
-            let message =
-                format!("{path} is a table of {format}, {harm}; write with format(\"{name}\"), or elsewhere");
+            let message = format!(
+                "{path} {relation} a table of {format}, {harm}; write with format(\"{name}\"), or elsewhere"
+            );
             return Err(Condition::new(
                 if name == "delta" { "DELTA_INVALID_FORMAT" } else { "LAKE_INVALID_FORMAT" },
                 "42000",
