@@ -124,13 +124,8 @@ impl ColumnSurvey {
         self.spoiler = self.spoiler.take().or(other.spoiler);
     }
 
-    /// The column's type, and how its values are spelt. `mark` is `None` where the file leaves it open.
-    pub fn decide(
-        &self,
-        name: &str,
-        mark: Option<DecimalMark>,
-        separator: &[u8],
-    ) -> Result<TypedColumn, Condition> {
+    /// The column's type, and how its values are spelt.
+    pub fn decide(&self, name: &str, mark: FileMark, separator: &[u8]) -> Result<TypedColumn, Condition> {
         let typed = |data_type, spelling| Ok(TypedColumn { data_type, spelling, notice: None });
         let text = |cause: Option<String>| {
             let notice = cause.map(|cause| format!("{name} is read as text, because {cause}"));
@@ -160,17 +155,32 @@ impl ColumnSurvey {
             return typed(times.data_type(), Spelling::Time(spelling));
         }
 
-        // Those who separate values with a semicolon write thousands with a point.
-        if let (None, Some(point), Some(comma)) = (mark, readings.with_point, readings.with_comma)
-            && (comma.has_decimals() && point.is_grouped || point.has_decimals() && separator == b";")
-        {
+        let is_ambiguous = |(point, comma): (NumberSurvey, NumberSurvey)| match mark {
+            FileMark::Given(_) | FileMark::Shown(_) => false,
+            FileMark::Suggested(_) => point.has_decimals() || comma.has_decimals(),
+            // Those who separate values with a semicolon write thousands with a point.
+            FileMark::Open => {
+                comma.has_decimals() && point.is_grouped || point.has_decimals() && separator == b";"
+            }
+        };
+        if readings.with_point.zip(readings.with_comma).is_some_and(is_ambiguous) {
             return Err(unclear(format!(
                 "{name} has numbers such as '{example}', which may have thousands or decimals; say what stands \
                  before decimals: WITH (decimal '.') or WITH (decimal ',')"
             )));
         }
-        let mark = mark.unwrap_or(DecimalMark::Point);
+        let is_given = matches!(mark, FileMark::Given(_));
+        let mark = match mark {
+            FileMark::Given(mark) | FileMark::Shown(mark) | FileMark::Suggested(mark) => mark,
+            FileMark::Open => DecimalMark::Point,
+        };
         let numbers = if mark == DecimalMark::Point { readings.with_point } else { readings.with_comma };
+        if !is_given && numbers.is_some_and(NumberSurvey::may_be_versions) {
+            let mark = if mark == DecimalMark::Point { '.' } else { ',' };
+            return text(Some(format!(
+                "a last zero may count in it, as in the versions 1.1 and 1.10; WITH (decimal '{mark}') reads numbers"
+            )));
+        }
         match numbers.map(NumberSurvey::data_type) {
             Some(Ok(data_type)) => typed(data_type, Spelling::Number(mark)),
             Some(Err(cause)) => text(Some(cause.to_owned())),
@@ -183,8 +193,18 @@ impl ColumnSurvey {
     }
 }
 
-/// The decimal mark of a file, if its columns prove one. Where they prove both, the separator decides.
-pub fn decimal_mark(columns: &[ColumnSurvey], separator: &[u8]) -> Option<DecimalMark> {
+/// What is known of a file's decimal mark.
+#[derive(Debug, Clone, Copy)]
+pub enum FileMark {
+    Given(DecimalMark),
+    /// A column has it, and it is the usual one with the file's separator.
+    Shown(DecimalMark),
+    /// A column has it against that custom, and may as well hold versions or lists. It decides no other column.
+    Suggested(DecimalMark),
+    Open,
+}
+
+pub fn decimal_mark(columns: &[ColumnSurvey], separator: &[u8]) -> FileMark {
     let proves = |mark| {
         columns.iter().filter_map(|column| column.readings).any(|readings| {
             match (readings.with_point, readings.with_comma) {
@@ -194,11 +214,14 @@ pub fn decimal_mark(columns: &[ColumnSurvey], separator: &[u8]) -> Option<Decima
             }
         })
     };
-    match (proves(DecimalMark::Point), proves(DecimalMark::Comma)) {
-        (true, true) if separator == b";" => Some(DecimalMark::Comma),
-        (true, _) => Some(DecimalMark::Point),
-        (false, true) => Some(DecimalMark::Comma),
-        (false, false) => None,
+    let (usual, other) = match separator {
+        b";" => (DecimalMark::Comma, DecimalMark::Point),
+        _ => (DecimalMark::Point, DecimalMark::Comma),
+    };
+    match (proves(usual), proves(other)) {
+        (true, _) => FileMark::Shown(usual),
+        (false, true) => FileMark::Suggested(other),
+        (false, false) => FileMark::Open,
     }
 }
 

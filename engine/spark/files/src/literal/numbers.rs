@@ -147,12 +147,13 @@ impl NumberSurvey {
         self.decimals > 0
     }
 
-    /// The narrowest type that loses nothing, or why there is none.
-    pub fn data_type(self) -> Result<DataType, &'static str> {
-        if self.fewest_decimals.is_some_and(|fewest| fewest < self.padded_decimals) {
-            return Err("a last zero may count in it, as in the versions 1.1 and 1.10");
-        }
+    /// Whether a last zero may count, as in `1.10` beside `1.1`.
+    pub fn may_be_versions(self) -> bool {
+        self.fewest_decimals.is_some_and(|fewest| fewest < self.padded_decimals)
+    }
 
+    /// The narrowest type that holds all digits, or why there is none.
+    pub fn data_type(self) -> Result<DataType, &'static str> {
         let is_whole = self.decimals == 0 && !self.has_floats;
         let precision = self.whole_digits + self.decimals;
         match is_whole {

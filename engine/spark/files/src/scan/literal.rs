@@ -3,7 +3,7 @@
 use super::{Content, Kind, Reader, failed};
 use crate::csv::{self, CsvReadOptions, Records};
 use crate::file_names::{file_name, is_foreign};
-use crate::literal::columns::{ColumnSurvey, Spelling, decimal_mark};
+use crate::literal::columns::{ColumnSurvey, FileMark, Spelling, decimal_mark};
 use crate::literal::csv::{CsvTable, Survey, TotalRows};
 use crate::literal::layout::{self, SEPARATOR_LINE, SEPARATORS, Sample};
 use crate::literal::numbers::DecimalMark;
@@ -110,8 +110,8 @@ impl Reader<'_> {
         let separator = &reading.dialect.separator;
         let mark = match options.get(DECIMAL).map(String::as_str) {
             None => decimal_mark(&columns, separator),
-            Some(".") => Some(DecimalMark::Point),
-            Some(",") => Some(DecimalMark::Comma),
+            Some(".") => FileMark::Given(DecimalMark::Point),
+            Some(",") => FileMark::Given(DecimalMark::Comma),
             Some(other) => return Err(invalid(format!("decimal is {other}, and can be '.' or ','"))),
         };
         let infers_types = flag(&options, "inferschema", true)?;

@@ -125,6 +125,13 @@ async fn an_ambiguous_file_is_refused_until_its_option_decides() {
     for (text, option, expected) in [
         ("shop;amount\na;1.250\nb;12.000", ("decimal", ","), "shop STRING, amount INT\na|1250\nb|12000"),
         ("shop,amount\na,\"1,250\"", ("decimal", "."), "shop STRING, amount INT\na|1250"),
+        ("v;n\n2.1;1.250", ("decimal", "."), "v DOUBLE, n DOUBLE\n2.1|1.25"),
+        ("v;n\n2.1;1,250", ("decimal", "."), "v DOUBLE, n INT\n2.1|1250"),
+        (
+            "sizes,kg\n\"38,39\",1.250",
+            ("decimal", "."),
+            "sizes STRING, kg DOUBLE\n38,39|1.25\nnotice: t.csv: sizes is read as text, because of the value '38,39'",
+        ),
         ("1,150\n2,50", ("header", "false"), "_c0 INT, _c1 INT\n1|150\n2|50"),
         ("shop,2026\na,1", ("header", "true"), "shop STRING, 2026 INT\na|1"),
         (
@@ -197,4 +204,11 @@ async fn json_loses_neither_records_nor_digits() {
     assert_refused(&read("{\"n\": 1}\n{\"n\": 2,}").await, "'{\"n\": 2,}' is no valid JSON");
     assert_refused(&read("{\"n\": 1} and more").await, "'and more' is no valid JSON");
     assert_refused(&read_files(&[("t.json", b"{\"s\": \"caf\xe9\"}")], &[]).await, "(encoding ");
+}
+
+#[tokio::test]
+async fn prices_that_look_like_versions_are_numbers_with_a_given_mark() {
+    let text = "price\n9.90\n12.5";
+    assert!(read_csv(text, &[]).await.ends_with("WITH (decimal '.') reads numbers"));
+    assert_eq!(read_csv(text, &[("decimal", ".")]).await, "price DOUBLE\n12.5\n9.9");
 }
