@@ -89,6 +89,13 @@ pub fn fits_double(plain: &str) -> bool {
     })
 }
 
+/// Whether these texts, which Spark takes for numbers, come back from them.
+pub fn all_come_back<'a>(texts: impl Iterator<Item = &'a str>) -> bool {
+    let surveys = texts.map(|text| PlainNumber::read(text, DecimalMark::Point).map(|n| NumberSurvey::of(&n)));
+    let all = surveys.reduce(|one, other| Some(one?.merged(other?))).flatten();
+    all.is_some_and(|all| !all.may_be_versions() && !(all.exceeds_double && all.has_decimals()))
+}
+
 /// What the numbers of a column need.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NumberSurvey {

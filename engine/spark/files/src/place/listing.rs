@@ -2,6 +2,7 @@
 
 use super::address::{self, Address};
 use super::{glob, types};
+use crate::literal::numbers::all_come_back;
 use crate::options::{flag, invalid};
 use datafusion::error::DataFusionError;
 use datafusion::execution::SessionState;
@@ -435,12 +436,21 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
             return Err(Condition::new("CONFLICTING_PARTITION_COLUMN_NAMES", "KD009", message));
         }
     }
+    let is_literal = listing.options.contains_key(crate::literal::IS_LITERAL);
     for (at, name) in names.iter().enumerate() {
         let declared = listing.schema.into_iter().flatten().find(|field| same(&field.name, name));
         let values = directories.values().filter_map(|(columns, _)| columns[at].value.as_deref());
         let data_type = match declared {
             Some(field) => field.data_type.clone(),
-            None if listing.infers_types => types::common(values, listing.infers_ntz),
+            None if listing.infers_types => match types::common(values.clone(), listing.infers_ntz) {
+                // A file literal keeps zip=01234 apart from zip=1234.
+                DataType::Integer | DataType::Long | DataType::Decimal { .. } | DataType::Double
+                    if is_literal && !all_come_back(values.clone()) =>
+                {
+                    DataType::String
+                }
+                common => common,
+            },
             None => DataType::String,
         };
         let name = declared.map_or(name, |field| &field.name).clone();

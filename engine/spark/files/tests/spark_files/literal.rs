@@ -212,3 +212,10 @@ async fn prices_that_look_like_versions_are_numbers_with_a_given_mark() {
     assert!(read_csv(text, &[]).await.ends_with("WITH (decimal '.') reads numbers"));
     assert_eq!(read_csv(text, &[("decimal", ".")]).await, "price DOUBLE\n12.5\n9.9");
 }
+
+#[tokio::test]
+async fn a_partition_is_a_number_only_if_its_values_come_back() {
+    let files = ["zip=01234/v=1.10/n=1/a.csv", "zip=1234/v=1.1/n=20/a.csv"].map(|name| (name, &b"id\n7"[..]));
+    let expected = "id INT, zip STRING, v STRING, n INT\n7|01234|1.10|1\n7|1234|1.1|20";
+    assert_eq!(read_files(&files, &[]).await, expected);
+}
