@@ -171,8 +171,8 @@ impl DataRecords {
         if tokens.len() < table.least_values || has_values_behind(table.width) {
             let separator = String::from_utf8_lossy(&self.reading.dialect.separator);
             let cause = format!(
-                "has {} values between {separator:?}, and the table has {} columns; mend it, name another \
-                 separator as in WITH (sep ';'), or read the file by Spark's rules as csv.`path`",
+                "has {} values between {separator:?}, and the table has {} columns; mend it, delete any lines above \
+                 the header, name another separator as in WITH (sep ';'), or read the file by Spark's rules as csv.`path`",
                 tokens.len(),
                 table.width
             );

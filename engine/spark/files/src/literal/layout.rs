@@ -80,6 +80,11 @@ impl Sample {
         Some(unit)
     }
 
+    /// Whether a number or a date tells the rows from a header.
+    pub fn has_typed_value(&self) -> bool {
+        self.rows.iter().flatten().any(|value| is_typed(value))
+    }
+
     /// Fails if the row that would be the header may be something else, or may go on in the next row.
     pub fn check_header(&self) -> Result<(), Condition> {
         if let Some(unit) = self.unit() {

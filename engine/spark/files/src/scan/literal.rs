@@ -153,6 +153,12 @@ impl Reader<'_> {
         let (sample, has_header) = (self.sample(options, None, start)?, flag(options, "header", true)?);
         if !is_header_known {
             sample.check_header()?;
+            if !is_foreign(&start.name) && !sample.has_typed_value() {
+                return Err(unclear(
+                    "Spark writes such a file without a header unless it is asked to, and all its values are text; \
+                     say WITH (header false) or WITH (header true)",
+                ));
+            }
         }
         let titles = if has_header { sample.title_rows() } else { 0 };
         let first = sample.rows.get(titles).ok_or_else(|| unclear("no record was found at its start"))?;

@@ -219,3 +219,10 @@ async fn a_partition_is_a_number_only_if_its_values_come_back() {
     let expected = "id INT, zip STRING, v STRING, n INT\n7|01234|1.10|1\n7|1234|1.1|20";
     assert_eq!(read_files(&files, &[]).await, expected);
 }
+
+#[tokio::test]
+async fn only_an_option_says_whether_a_tasks_file_of_texts_has_a_header() {
+    let file = [("part-00000-7489b336-b305-4244-840f-f40d44a2df02-c000.csv", &b"north,x\nsouth,y"[..])];
+    assert_refused(&read_files(&file, &[]).await, "(header false)");
+    assert_eq!(read_files(&file, &[("header", "false")]).await, "_c0 STRING, _c1 STRING\nnorth|x\nsouth|y");
+}
