@@ -128,6 +128,21 @@ def test_a_row_of_totals_is_refused_until_a_range_decides(home):
         has(typed(path, range="A1:B3"), "shop string, n int", ("a", 1), ("b", 2))
 
 
+def test_a_quoted_path_guesses_no_header_and_takes_markers_for_null(home):
+    def query(rows, options=""):
+        return spark.sql(f"FROM '{xlsx(home / 'quoted.xlsx', S=rows)}' {options}")
+
+    numbers = [[1, 150], [2, 50]]
+    fails(lambda: query(numbers), "may be no header", "A1 is 1")
+    has(query(numbers, "WITH (header false)"), "_c0 int, _c1 int", (1, 150), (2, 50))
+
+    units = [["item", "weight"], [None, "kg"], ["a", 9], ["b", 100]]
+    fails(lambda: query(units), "may hold units", "B2")
+    has(query(units, "WITH (ignoreAfterHeader 1)"), "item string, weight int", ("a", 9), ("b", 100))
+
+    has(query([["item", "n"], ["a", "n/a"], ["-", 9]]), "item string, n int", ("a", None), ("-", 9))
+
+
 def test_totals_are_found_in_any_row_and_by_whole_words(home):
     header, rows = ["shop", "n"], [["a", 10], ["b", 25], ["c", 40]]
     for sheet in [

@@ -38,6 +38,9 @@ impl Header {
             if options.range.first.row.is_none() {
                 refuse_title(sheet, first_column)?;
             }
+            if options.guesses_header {
+                super::surroundings::refuse_unclear_header(sheet)?;
+            }
             for cell in top {
                 titles[(cell.column - first_column) as usize] = match sheet.value(cell) {
                     Value::Uncomputed => return Err(sheet.uncomputed(cell)),

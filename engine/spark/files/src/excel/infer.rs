@@ -4,6 +4,7 @@ use super::header::{Header, is_unnamed};
 use super::options::ExcelReadOptions;
 use super::sheet::Sheet;
 use super::value::Value;
+use crate::literal::columns::is_missing;
 use datafusion::error::Result;
 use firesteel_spark_tree::{Condition, DataType, Field};
 use serde::{Deserialize, Serialize};
@@ -30,6 +31,7 @@ impl CellType {
         match value {
             Value::Error(_) | Value::Uncomputed => Self::Nothing,
             Value::Text(text) if text.is_empty() || options.null.as_deref() == Some(text) => Self::Nothing,
+            Value::Text(text) if options.is_literal && is_missing(text) => Self::Nothing,
             Value::Text(_) | Value::Time(_) => Self::Text,
             Value::Number(number) if f64::from(number as i32) == number => Self::Integer,
             Value::Number(number) if number.fract() == 0.0 && number.abs() <= EXACT_MAX => Self::Long,

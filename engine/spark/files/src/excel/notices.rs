@@ -3,8 +3,11 @@
 use super::address::cell_name;
 use super::header::Header;
 use super::options::ExcelReadOptions;
-use super::sheet::Sheet;
+use super::sheet::{Cell, Sheet};
 use super::value::Value;
+use crate::literal::columns::is_missing;
+use crate::literal::{columns::is_typed, shown};
+use std::collections::BTreeMap;
 
 /// For one read, of however many files.
 pub const NOTICES_MAX: usize = 8;
@@ -33,5 +36,32 @@ pub fn of(sheet: &Sheet, header: &Header, options: &ExcelReadOptions) -> Vec<Str
         ));
     }
 
+    if options.is_literal && options.infers_types {
+        notices.extend(numbers_read_as_text(sheet, data));
+    }
+
     notices.iter().map(|notice| format!("{}: {notice}", sheet.location())).collect()
+}
+
+/// Names the first text of each column whose cells are mostly numbers or dates, or look like those.
+fn numbers_read_as_text(sheet: &Sheet, data: &[Cell]) -> Vec<String> {
+    let mut columns = BTreeMap::<u32, (i64, Option<&Cell>)>::new();
+    for cell in data {
+        let (lead, first_text) = columns.entry(cell.column).or_default();
+        match sheet.value(cell) {
+            Value::Number(_) | Value::Moment(_) => *lead += 1,
+            Value::Text(text) if !text.is_empty() && !is_missing(text) => {
+                *lead += if is_typed(text) { 1 } else { -1 };
+                first_text.get_or_insert(cell);
+            }
+            _ => {}
+        }
+    }
+
+    let causes = columns.into_values().filter_map(|(lead, first_text)| first_text.filter(|_| lead > 0));
+    let notice = |cell: &Cell| {
+        let (name, text) = (cell_name(cell.row, cell.column), shown(sheet.value(cell).text().as_bytes()));
+        format!("{name} holds the text '{text}', so its column is read as text")
+    };
+    causes.map(notice).collect()
 }

@@ -83,6 +83,10 @@ pub struct ExcelReadOptions {
     pub patterns: Patterns,
     pub case_sensitive: bool,
     pub ignored: IgnoredFiles,
+    /// A file literal takes markers such as `n/a` for NULL among numbers and dates.
+    pub is_literal: bool,
+    /// Whether a file literal has left it open where its header is.
+    pub guesses_header: bool,
 }
 
 impl ExcelReadOptions {
@@ -112,7 +116,12 @@ impl ExcelReadOptions {
         }
         let enforces_schema =
             options.contains_key("enforceschema").then(|| flag(options, "enforceschema", true));
+        let is_literal = options.contains_key(crate::literal::IS_LITERAL);
+        let says_header =
+            ["header", "useheader", "ignoreafterheader"].iter().any(|name| options.contains_key(*name));
         Ok(Self {
+            is_literal,
+            guesses_header: is_literal && !says_header,
             sheet,
             range,
             header,

@@ -5,6 +5,7 @@ use super::header::Header;
 use super::options::ExcelReadOptions;
 use super::sheet::Sheet;
 use super::value::Value;
+use crate::literal::columns::is_missing;
 use crate::options::raised;
 use crate::patterns::Clock;
 use crate::rows::Rows;
@@ -79,7 +80,12 @@ impl Batches {
                 Value::Uncomputed => column.null()?,
                 Value::Error(_) if options.error_is_null => column.null()?,
                 Value::Text(text) if options.null.as_deref() == Some(text) => column.null()?,
-                Value::Text("") if !matches!(column, Column::Text(_)) => column.null()?,
+                Value::Text(text)
+                    if (text.is_empty() || options.is_literal && is_missing(text))
+                        && !matches!(column, Column::Text(_)) =>
+                {
+                    column.null()?
+                }
                 value if add(column, value, options, &self.clock)? => {}
                 _ => {
                     column.null()?;

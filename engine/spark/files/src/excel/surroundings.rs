@@ -1,11 +1,14 @@
-//! What people put around a table, and what must not be taken for it: a row of totals, and a cover sheet. Pure.
+//! What people put around a table, and what must not be taken for it: totals, units and a cover sheet. Pure.
 
 use super::address::cell_name;
 use super::sheet::{Cell, Sheet};
 use super::value::Value;
+use crate::literal::columns::is_missing;
 use datafusion::error::Result;
 use std::collections::BTreeMap;
 
+/// A row of units is compared with so many rows below it.
+const SAMPLE_ROWS: usize = 100;
 /// What a row of totals is called: whole words, and parts of words.
 const TOTAL_WORDS: [&str; 5] = ["sum", "suma", "somme", "somma", "razem"];
 const TOTAL_PARTS: [&str; 7] = ["total", "gesamt", "summe", "итог", "合计", "合計", "합계"];
@@ -26,6 +29,40 @@ pub fn refuse_totals(sheet: &Sheet, first_cell: usize) -> Result<()> {
         range(total.row.saturating_sub(1)),
         range(last.row),
     )))
+}
+
+/// Fails if the first row has a number or a date, or the second has only text above such values.
+pub fn refuse_unclear_header(sheet: &Sheet) -> Result<()> {
+    let is_typed = |cell: &&Cell| matches!(sheet.value(cell), Value::Number(_) | Value::Moment(_));
+    let is_given = |cell: &&Cell| match sheet.value(cell) {
+        Value::Text(text) => !text.is_empty() && !is_missing(text),
+        value => !matches!(value, Value::Error(_)),
+    };
+    let mut rows = sheet.rows(0);
+    let (top, second) = (rows.next().unwrap_or_default(), rows.next().unwrap_or_default());
+    if let Some(cell) = top.iter().find(is_typed) {
+        return Err(sheet.refusal(&format!(
+            "the first row may be no header, because {} is {}; say WITH (header false) or WITH (header true)",
+            cell_name(cell.row, cell.column),
+            sheet.value(cell).text()
+        )));
+    }
+    if second.iter().any(|cell| is_typed(&cell)) {
+        return Ok(());
+    }
+
+    let below = Vec::from_iter(rows.take(SAMPLE_ROWS).flatten().filter(is_given));
+    let is_above_numbers = |unit: &&Cell| {
+        let column = || below.iter().filter(|cell| cell.column == unit.column);
+        column().count() > 1 && column().all(is_typed)
+    };
+    second.iter().filter(is_given).find(is_above_numbers).map_or(Ok(()), |unit| {
+        Err(sheet.refusal(&format!(
+            "the row below the header may hold units or further names, because {} has text above numbers or \
+             dates; say WITH (ignoreAfterHeader 1), or WITH (header true) if it is data",
+            cell_name(unit.row, unit.column)
+        )))
+    })
 }
 
 /// The numbers of a column.
