@@ -146,3 +146,15 @@ fn functions_and_defaults_are_there_for_the_next_application() {
          SELECT name";
     assert_eq!(site.rows(script), "total 14 name t");
 }
+
+#[test]
+fn a_stored_view_over_a_quoted_path_follows_the_types_of_its_files() {
+    let site = Site::start();
+    let files = tempfile::tempdir().unwrap();
+    std::fs::write(files.path().join("january.csv"), "zip,amount\n10115,1\n").unwrap();
+    site.rows(&format!("CREATE VIEW sales AS FROM '{}/'", files.path().display()));
+
+    std::fs::write(files.path().join("february.csv"), "zip,amount\n01067,2.99\n").unwrap();
+    let rows = site.rows("SELECT * FROM sales ORDER BY zip");
+    assert!(rows.contains("01067,2.99"), "{rows}");
+}

@@ -78,6 +78,8 @@ pub struct Uses {
     pub temporary: Option<(&'static str, String)>,
     /// The name of an option that holds a password or a key.
     pub secret_option: Option<String>,
+    /// Whether it has a file literal, whose types follow the files of the moment.
+    pub has_file_literal: bool,
 }
 
 /// The resolver's view of a session.
@@ -105,6 +107,7 @@ impl ResolverContext for Names<'_> {
         let rows = match &relation.node {
             Node::Table { name, options } => return self.table(name, options),
             Node::Read { format: None, options, paths, .. } if options.contains_key(FILE_LITERAL) => {
+                self.uses.borrow_mut().has_file_literal = true;
                 let read =
                     file_literal::with_format(cx, options, paths).and_then(|read| self.read(&read.into()));
                 read.map_err(file_literal::with_similar_name)?

@@ -86,7 +86,9 @@ impl StatementContext<'_> {
         let (fields, definition) = self.define_view(name, text)?;
         firesteel_spark_files::check_names(&fields, self.functions.case_sensitive)?;
         self.update(name, |old| {
-            let schema_mode = old.view().map(|view| view.schema_mode.clone()).unwrap_or_default();
+            let own = old.view().map(|view| view.schema_mode.clone()).unwrap_or_default();
+            let follows_files = own == "COMPENSATION" && definition.schema_mode == "TYPE EVOLUTION";
+            let schema_mode = if follows_files { definition.schema_mode.clone() } else { own };
             let kind = TableKind::View(stored::ViewDefinition { schema_mode, ..definition.clone() });
             let new = TableMetadata { schema: DataType::Struct(fields.clone()).json(), kind, ..old.clone() };
             same_kind(old, &new).map(|()| new)
@@ -110,14 +112,18 @@ impl StatementContext<'_> {
         if uses.stored.contains(&(name.database.clone(), name.name.to_lowercase())) {
             return Err(recursive(&name.name));
         }
+        let schema_mode = match self.functions.conf.flag("spark.sql.legacy.viewSchemaCompensation", true) {
+            // Nobody has declared its types, and a cast to the first guess would cut later values.
+            _ if uses.has_file_literal => "TYPE EVOLUTION",
+            true => "COMPENSATION",
+            false => "BINDING",
+        };
         self.check_storable("view", &name.name, text, uses)?;
-        let conf = &self.functions.conf;
-        let compensates = conf.flag("spark.sql.legacy.viewSchemaCompensation", true);
         let definition = stored::ViewDefinition {
             text: text.to_owned(),
             database: self.session.database(),
             query_columns: fields.iter().map(|field| field.name.clone()).collect(),
-            schema_mode: if compensates { "COMPENSATION" } else { "BINDING" }.to_owned(),
+            schema_mode: schema_mode.to_owned(),
             settings: self.captured_settings(),
         };
         Ok((fields, definition))
