@@ -42,7 +42,7 @@ use firesteel_spark_tree::tokens::{Token, tokens};
 use firesteel_spark_tree::{Condition, DeferredStatement, Expression, Literal, SqlConf, Statement};
 
 use parser::Parser;
-pub use script::{ScriptStatement, parse_script, parse_script_with, substituted};
+pub use script::{ScriptEnd, ScriptStatement, parse_script, parse_script_with, script_end, substituted};
 
 /// The option that marks the read of `FROM 'sales.csv'`. No user's option has a blank.
 pub const FILE_LITERAL: &str = "file literal";

@@ -57,6 +57,28 @@ pub fn parse_script_with(
     Ok(statements)
 }
 
+/// How the text that somebody has typed so far ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ScriptEnd {
+    /// It has nothing but comments.
+    Empty,
+    /// Inside a statement, a quotation, a comment or a block.
+    Open,
+    Closed,
+}
+
+pub fn script_end(text: &str) -> ScriptEnd {
+    let Ok(parts) = split(text) else { return ScriptEnd::Open };
+    let Some(last) = parts.last() else { return ScriptEnd::Empty };
+
+    let lacks_semicolon = last.as_bytes().as_ptr_range().end == text.as_bytes().as_ptr_range().end;
+    let begins_block =
+        |part: &&str| without_comments(part).is_ok_and(|own| after_word(own, "BEGIN").is_some());
+    let is_in_block =
+        || parts.iter().any(begins_block) && parse_script(text).is_err_and(|e| is_incomplete(&e));
+    if lacks_semicolon || is_in_block() { ScriptEnd::Open } else { ScriptEnd::Closed }
+}
+
 fn is_incomplete(error: &Condition) -> bool {
     error.parameters.get("error").is_some_and(|near| near == "end of input")
 }

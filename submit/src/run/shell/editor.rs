@@ -14,9 +14,9 @@ use std::path::Path;
 const HISTORY_FILE: &str = ".firesteel/sql-history";
 const HISTORY_MAX: usize = 2000;
 const HELP: &str = "\
-SELECT * FROM 'sales.csv' LIMIT 10;      files are tables; so are 'data/' and 'data/*.parquet'
-DESCRIBE 'sales.csv';                    columns and their types
-CREATE VIEW sales AS FROM 'sales.csv';   a name that stays until you leave
+SELECT * FROM 'sales.csv' LIMIT 10;           files are tables; so are 'data/' and 'data/*.parquet'
+DESCRIBE 'sales.csv';                         columns and their types
+CREATE TEMP VIEW sales AS FROM 'sales.csv';   a name that stays until you leave
 SHOW TABLES;
 
 Tab completes tables, columns and files. Up and Ctrl-R find earlier statements.

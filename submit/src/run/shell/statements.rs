@@ -1,6 +1,7 @@
 //! What the lines typed so far amount to. Pure.
 
 use firesteel_common::{gives_access, names_a_secret};
+use firesteel_spark_sql::{ScriptEnd, script_end};
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Typed {
@@ -18,28 +19,10 @@ pub fn classify(text: &str) -> Typed {
         "quit" | "exit" | "\\q" | ".quit" | ".exit" => return Typed::Quit,
         _ => {}
     }
-    let (mut rest, mut last) = (text.trim_start(), None);
-    while let Some(first) = rest.chars().next() {
-        let after = &rest[first.len_utf8()..];
-        let behind = match first {
-            '-' if after.starts_with('-') => Some(after.split_once('\n').map_or("", |(_, behind)| behind)),
-            '/' if after.starts_with('*') => after[1..].split_once("*/").map(|(_, behind)| behind),
-            _ => {
-                last = Some(first);
-                if matches!(first, '\'' | '"' | '`') {
-                    after.split_once(first).map(|(_, behind)| behind)
-                } else {
-                    Some(after)
-                }
-            }
-        };
-        let Some(behind) = behind else { return Typed::Unfinished };
-        rest = behind.trim_start();
-    }
-    match last {
-        None => Typed::Nothing,
-        Some(';') => Typed::Statements,
-        Some(_) => Typed::Unfinished,
+    match script_end(text) {
+        ScriptEnd::Empty => Typed::Nothing,
+        ScriptEnd::Open => Typed::Unfinished,
+        ScriptEnd::Closed => Typed::Statements,
     }
 }
 
@@ -62,6 +45,10 @@ mod tests {
         for text in ["SELECT 1", "SELECT ';", "SELECT 1 -- ;", "SELECT 1; /* ;", "SELECT 1; SELECT \"a;\""] {
             assert_eq!(classify(text), Typed::Unfinished, "{text}");
         }
+        for text in ["SELECT 'O\\'Brien';", "SELECT 1 +;", "BEGIN DECLARE x INT DEFAULT 1;\nSELECT x; END;"] {
+            assert_eq!(classify(text), Typed::Statements, "{text}");
+        }
+        assert_eq!(classify("BEGIN DECLARE x INT DEFAULT 1;"), Typed::Unfinished);
         assert_eq!([classify(" -- a"), classify("QUIT;")], [Typed::Nothing, Typed::Quit]);
     }
 
