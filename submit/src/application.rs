@@ -455,6 +455,13 @@ pub fn utf8(argument: &OsStr) -> Result<String, Failure> {
 }
 
 fn missing(path: &Path, resource: &str) -> Failure {
+    if resource.starts_with("local:") {
+        return Failure::usage(format!(
+            "{resource} names a file of the workers, which only a PySpark script or a jar can be"
+        ))
+        .hint("give its path on this machine");
+    }
+
     let failure = Failure::usage(format!("{resource} does not exist"));
     if let Some(command) = nearest(resource, commands().into_iter()) {
         return failure.hint(format!("did you mean the command `submit {command}`?"));

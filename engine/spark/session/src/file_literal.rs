@@ -43,7 +43,11 @@ pub(crate) fn with_similar_name(mut fault: Condition) -> Condition {
     if fault.name == "PATH_NOT_FOUND"
         && let Some(name) = similar()
     {
-        fault.message += &format!("; there is {name} beside it");
+        fault.message += &match fault.parameters.get("path").is_some_and(|path| path.ends_with(&name)) {
+            true => "; its name is taken for a pattern, so put two backslashes before each [, {, * and ?"
+                .to_owned(),
+            false => format!("; there is {name} beside it"),
+        };
     }
     fault
 }
