@@ -34,7 +34,6 @@ pub mod queues;
 pub mod real_spark;
 mod redaction;
 mod resources;
-pub mod retry;
 mod secret;
 pub mod sessions;
 pub mod settings;

@@ -1,11 +1,11 @@
 //! Fetching a script, or a program and its files, from the masters.
 
 use firesteel_common::hex;
-use firesteel_common::retry::Backoff;
 use firesteel_proto::channel::{Channel, MAX_MESSAGE_BYTES};
 use firesteel_proto::masters::Masters;
 use firesteel_proto::v1;
 use firesteel_proto::v1::workers_client::WorkersClient;
+use firesteel_retry::Backoff;
 use rustix::fs::OFlags;
 use sha2::{Digest, Sha256};
 use std::fs::{File, OpenOptions};

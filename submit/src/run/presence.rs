@@ -3,12 +3,12 @@
 
 use crate::exit::is_worth_repeating;
 use crate::master::{Cluster, master_backoff};
-use firesteel_common::retry::Backoff;
 use firesteel_proto::channel::MAX_MESSAGE_BYTES;
 use firesteel_proto::masters::Leader;
 use firesteel_proto::v1::driver_message::Kind;
 use firesteel_proto::v1::drivers_client::DriversClient;
 use firesteel_proto::v1::{DriverHeartbeat, DriverHello, DriverMessage};
+use firesteel_retry::Backoff;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;

@@ -4,12 +4,12 @@
 use crate::fleet::Executor;
 use crate::progress::ProgressBoard;
 use firesteel_common::grants::ApplicationUser;
-use firesteel_common::retry::Backoff;
 use firesteel_common::{ApplicationId, MasterUrl, Secret};
 use firesteel_proto::channel::Credentials;
 use firesteel_proto::masters::{FindLeaderError, Leader, Masters};
 use firesteel_proto::v1;
 use firesteel_proto::v1::drivers_client::DriversClient;
+use firesteel_retry::Backoff;
 use firesteel_security::ApplicationSecurity;
 use firesteel_sources::authorization::Caller;
 use futures::FutureExt;

@@ -1,6 +1,6 @@
 //! Requests to the server.
 
-use firesteel_common::retry::{is_retryable, request_pauses};
+use firesteel_retry::{is_retryable, request_pauses};
 use firesteel_sources::catalog::{CatalogError, Properties, Result};
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, StatusCode};

@@ -188,7 +188,7 @@ impl ApiServer {
             404 => ManagerError::NotFound(words),
             // Two requests have changed a quota at once.
             409 if words.contains("resourcequotas") => ManagerError::Unreachable(words),
-            code if firesteel_common::retry::is_retryable(code) => ManagerError::Unreachable(words),
+            code if firesteel_retry::is_retryable(code) => ManagerError::Unreachable(words),
             _ => ManagerError::Rejected(words),
         }
     }

@@ -5,7 +5,7 @@
 
 use super::Glue;
 use crate::client::{MetastoreError, Result};
-use firesteel_common::retry::{is_retryable, request_pauses};
+use firesteel_retry::{is_retryable, request_pauses};
 use firesteel_sources::aws::AwsClient;
 use serde_json::{Value, json};
 

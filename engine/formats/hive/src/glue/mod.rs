@@ -10,7 +10,7 @@ use crate::model::{Database, Partition, Table};
 use async_trait::async_trait;
 use calls::{Outcome, is_passing};
 use datafusion::execution::runtime_env::RuntimeEnv;
-use firesteel_common::retry::request_pauses;
+use firesteel_retry::request_pauses;
 use firesteel_sources::aws::AwsIdentity;
 use firesteel_sources::partitions::{PartitionFilter, PartitionValues};
 use futures::future::try_join_all;

@@ -1,8 +1,8 @@
 //! Requests to a REST catalog: its configuration, and the login.
 
-use firesteel_common::retry::{is_retryable, request_pauses};
 use firesteel_lake::error::{self, invalid};
 use firesteel_lake::{Properties, Result};
+use firesteel_retry::{is_retryable, request_pauses};
 use firesteel_sources::aws::{AwsClient, AwsIdentity, role_of_catalog};
 use firesteel_types::Condition;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
