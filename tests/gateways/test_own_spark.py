@@ -1,6 +1,7 @@
 """firesteel.engine=spark: the user's own Spark as an application of the cluster."""
 
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -29,6 +30,11 @@ def flags_for(spark):
     return [ON_SPARK, f"--conf=firesteel.spark.home={spark}", *java, "--executor-cores=1"]
 
 
+def of_the_job(printed):
+    """Spark prints Python's standard error too, where PySpark 4.3 warns of pandas 3."""
+    return re.sub(r".*FutureWarning: PySpark does not yet fully support pandas.*\n.*\n", "", printed)
+
+
 def run_with_a_lost_executor(site, *arguments):
     site.start_cluster(f"--spark-home={SPARK_4}", f"--spark-home={SPARK_3}", workers=2)
     (gate := site.home / "gate").mkdir()
@@ -46,7 +52,7 @@ def run_with_a_lost_executor(site, *arguments):
     said = Path(said.name).read_text()
     assert process.returncode == 0 and "this runs on Spark" in said, said[-5000:]
     assert [one["engine"] for one in site.applications()] == ["spark"]
-    return printed
+    return of_the_job(printed)
 
 
 @pytest.mark.long
@@ -87,7 +93,7 @@ def test_a_job_runs_on_one_executor_of_spark(site):
     site.start_cluster(f"--spark-home={SPARK_4}")
     (site.home / "job.py").write_text("import pyspark\nprint(pyspark.SparkContext().range(10, numSlices=1).sum())")
     printed, said = ended(site.start("submit", ON_SPARK, "--deploy-mode=cluster", "--num-executors=1", "job.py"))
-    assert printed == "45\n" and "this runs on Spark 4.3.0" in said, said
+    assert of_the_job(printed) == "45\n" and "this runs on Spark 4.3.0" in said, said
 
 
 @pytest.mark.long
@@ -108,7 +114,7 @@ def test_executors_run_the_python_of_an_archive(site, mode):
 
     flags = [*flags_for(SPARK_4), f"--deploy-mode={mode}", "--num-executors=1", f"--archives={archive}#env"]
     printed = site.output("submit", *flags, "--conf=spark.pyspark.python=./env/bin/python", "job.py")
-    assert printed == "./env/bin/python packed\n"
+    assert of_the_job(printed) == "./env/bin/python packed\n"
 
 
 @pytest.mark.long
@@ -117,7 +123,7 @@ def test_dynamic_allocation_grows_and_shrinks(site):
     allocation = {"enabled": "true", "minExecutors": 0, "maxExecutors": 2, "executorIdleTimeout": "2s"}
     flags = [f"--conf=spark.dynamicAllocation.{name}={value}" for name, value in allocation.items()]
     printed = site.output("submit", *flags_for(SPARK_4), *flags, JOBS / "elastic.py")
-    assert printed == "grown to 2\nshrunk\nsum 45\n"
+    assert of_the_job(printed) == "grown to 2\nshrunk\nsum 45\n"
 
 
 @pytest.mark.long
