@@ -10,6 +10,7 @@ mod nested;
 mod parquet;
 mod partitions;
 mod schemas;
+mod surveys;
 mod table;
 mod views;
 
@@ -454,6 +455,12 @@ impl Reader<'_> {
 
     /// Has executors read all files and say what they have seen.
     async fn look<T: serde::de::DeserializeOwned>(&self, format: Format) -> Result<Vec<T>, Condition> {
+        let is_literal = self.options.contains_key(crate::literal::IS_LITERAL);
+        let key = is_literal.then(|| surveys::SurveyKey::of(self.found, &format)).flatten();
+        if let Some(seen) = key.and_then(surveys::SurveyKey::cached) {
+            return infer::all(&seen).map_err(failed);
+        }
+
         let table = FilesTable::new(
             Arc::clone(self.found),
             Content::Text(format),
@@ -464,6 +471,9 @@ impl Reader<'_> {
         let plan = LogicalPlanBuilder::scan("files", provider_as_source(Arc::new(table)), Some(vec![0]));
         let plan = plan.and_then(LogicalPlanBuilder::build).map_err(failed)?;
         let seen = (self.files.run)(plan).await.map_err(failed)?;
+        if let Some(key) = key {
+            key.cache(&seen);
+        }
         infer::all(&seen).map_err(failed)
     }
 

@@ -226,3 +226,26 @@ async fn only_an_option_says_whether_a_tasks_file_of_texts_has_a_header() {
     assert_refused(&read_files(&file, &[]).await, "(header false)");
     assert_eq!(read_files(&file, &[("header", "false")]).await, "_c0 STRING, _c1 STRING\nnorth|x\nsouth|y");
 }
+
+#[tokio::test]
+async fn a_file_is_surveyed_again_only_when_it_has_changed() {
+    let (context, directory) = (context(), tempfile::tempdir().unwrap());
+    let (path, surveys) = (directory.path().join("t.csv"), Mutex::new(0));
+    let look = async || {
+        let scan = with_files(&context, async |files| {
+            let run = |plan| {
+                *surveys.lock().unwrap() += 1;
+                (files.run)(plan)
+            };
+            let (options, paths) = (literal::marked("csv", Options::new()), [path.display().to_string()]);
+            Files { run: &run, ..files }.read(Some("csv"), None, &options, &paths).await
+        });
+        let data_type = scan.await.unwrap().schema[0].data_type.sql();
+        format!("{data_type} after {}", surveys.lock().unwrap())
+    };
+
+    std::fs::write(&path, "n\n1").unwrap();
+    assert_eq!([look().await, look().await], ["INT after 1", "INT after 1"]);
+    std::fs::write(&path, "n\n1.5").unwrap();
+    assert_eq!(look().await, "DOUBLE after 2");
+}
