@@ -127,7 +127,10 @@ impl StatementContext<'_> {
                         return Err(Condition::unsupported("CACHE TABLE … AS with a database in the name")
                             .instead("a plain name"));
                     };
-                    self.register_view(view, self.bind(query)?.by_names(view)?, false, false)?;
+                    let bound = self.bind(query)?;
+                    // Rows that are cached from a quoted path do not depend on its files any more.
+                    let bound = if bound.has_file_literal { bound } else { bound.by_names(view)? };
+                    self.register_view(view, bound, false, false)?;
                 }
                 self.table_command(CatalogCommand::CacheTable, &name)?;
                 if !lazy {

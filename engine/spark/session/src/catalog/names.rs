@@ -43,6 +43,7 @@ pub struct View {
     pub query: BoundQuery,
     /// Whether each reader binds its names anew. Otherwise a DataFrame may replace a view that it reads.
     pub(crate) is_by_names: bool,
+    pub(crate) has_file_literal: bool,
     pub schema: Vec<Field>,
 }
 
@@ -62,10 +63,21 @@ impl StatementContext<'_> {
     /// Analyses a query, and fixes what its names mean.
     pub fn bind(&self, relation: Relation) -> Result<View, Condition> {
         let binding = Binding::new(self.functions.conf.clone(), self.session.database());
-        let resolved = self.analyze(|cx| Names::with(cx, Arc::clone(&binding)).resolve(&relation))?;
+        let has_file_literal = Cell::new(false);
+        let resolved = self.analyze(|cx| {
+            let names = Names::with(cx, Arc::clone(&binding));
+            let resolved = names.resolve(&relation);
+            has_file_literal.set(names.uses.borrow().has_file_literal);
+            resolved
+        })?;
         self.session.outlines().insert(binding.id, &resolved);
         let query = BoundQuery { relation: Arc::new(relation), binding };
-        Ok(View { query, is_by_names: false, schema: resolved.rows.fields() })
+        Ok(View {
+            query,
+            is_by_names: false,
+            has_file_literal: has_file_literal.get(),
+            schema: resolved.rows.fields(),
+        })
     }
 }
 
