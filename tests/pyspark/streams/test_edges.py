@@ -6,6 +6,7 @@ With RECORD_CHECKPOINT=1, it records an archive that is missing. Add one for eac
 import contextlib
 import io
 import os
+import queue
 import re
 import shutil
 import socket
