@@ -438,7 +438,8 @@ def test_the_scripts_session_inside_a_batch(home):
     def upsert(batch, _):
         spark.conf.set("job.step", "upsert")
         spark.range(0, 8, 4).toDF("value").createOrReplaceTempView("wanted")
-        found.append((*batch.join(spark.table("wanted"), "value").select("value").first(), batch.sparkSession.conf.get("job.step")))
+        joined = batch.join(spark.table("wanted"), "value")
+        found.append((joined.first().value, batch.sparkSession.conf.get("job.step")))
 
     for _ in range(2):
         finish(ticks().writeStream.foreachBatch(upsert), home)
