@@ -53,6 +53,16 @@ class Deployment:
         assert (ended.returncode, ended.stdout) == (1, "")
         assert 'the upgrade note "One SQL"' in ended.stderr
 
+    def run_schedule(self, name):
+        """The id of the run, which the master submits some moments after it is asked to."""
+        self.post(f"/schedules?name={name}", "act=run")
+        deadline = time.monotonic() + PATIENCE_SECONDS
+        while not (runs := [one["id"] for one in self.ask("list") if one["name"] == name]):
+            assert time.monotonic() < deadline, f"{name} has not run"
+            time.sleep(0.05)
+        (run,) = runs
+        return run
+
     def ask(self, *arguments):
         return json.loads(self.submit(*arguments, "-o", "json"))
 

@@ -85,8 +85,4 @@ def test_a_waiting_script_never_runs_in_another_dialect(cluster):
     cluster.start_worker()
     cluster.assert_former_dialect_fails("0002")
     assert cluster.submit("result", "0003") == "half\n3.5\n"
-
-    before = {application["id"] for application in cluster.ask("list")}
-    cluster.post("/schedules?name=yearly", "act=run")
-    (run,) = {application["id"] for application in cluster.ask("list")} - before
-    cluster.assert_former_dialect_fails(run)
+    cluster.assert_former_dialect_fails(cluster.run_schedule("yearly"))
