@@ -136,7 +136,7 @@ impl Session {
         let bytes_max = settings_of(&self.context().state()).result_max;
         let collected = Collected { rows: Arc::clone(&rows), bytes_max };
         let reason = tokio::select! {
-            ran = super::sql::run_script(&session, statement, collected) => {
+            ran = session.run(statement.to_owned(), super::sql::write_to(collected)) => {
                 ran.map_err(|fault| failed(fault.condition))?;
                 return Ok(std::mem::take(&mut *lock(&rows)));
             }

@@ -4,6 +4,7 @@ use super::executors::Executors;
 use crate::driver::output::{OutputError, ResultWriter, Results};
 use crate::driver::{Attached, DriverError, console, interruption, shell};
 use crate::registry::CONNECTORS;
+use arrow::datatypes::SchemaRef;
 use firesteel_common::settings::RESULT_BUFFER;
 use firesteel_common::shell::{Tables, typed_in_console};
 use firesteel_common::{DriverLaunch, ProgramLaunch, dialect, gives_access, names_a_secret};
@@ -106,16 +107,21 @@ fn unwritten(error: OutputError) -> Condition {
 pub(super) async fn run_script(
     session: &ScriptSession,
     script: &str,
-    mut writer: impl Results + 'static,
+    writer: impl Results + 'static,
 ) -> Result<Vec<Duration>, Box<ScriptFault>> {
-    let show = move |schema, batches: Batches<'_>| {
+    session.run_printable(script.to_owned(), write_to(writer)).await
+}
+
+pub(super) fn write_to(
+    mut writer: impl Results,
+) -> impl FnMut(SchemaRef, Batches<'_>) -> Result<(), Condition> + Send {
+    move |schema, batches| {
         let mut result = writer.begin(schema).map_err(unwritten)?;
         for batch in batches {
             writer.write(&mut result, &batch?).map_err(unwritten)?;
         }
         writer.end(result).map(drop).map_err(unwritten)
-    };
-    session.run(script.to_owned(), show).await
+    }
 }
 
 pub(super) fn error(name: &str, fault: &ScriptFault) -> DriverError {

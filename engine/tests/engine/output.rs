@@ -2,6 +2,8 @@ use arrow::array::{ArrayRef, Float64Array, Int64Array, ListArray, RecordBatch, S
 use arrow::datatypes::{DataType, Field, Int64Type, Schema};
 use firesteel_common::OutputFormat;
 use firesteel_engine::driver::output::{OutputError, ResultWriter};
+use firesteel_engine::spark::one_process;
+use firesteel_spark_session::Batches;
 use std::io::{self, Write};
 use std::sync::Arc;
 
@@ -139,4 +141,38 @@ fn a_reader_that_went_away_is_known_as_such_in_every_format() {
         let written = writer.write(&mut result, &rows).and_then(|()| writer.end(result).map(drop));
         assert!(written.as_ref().is_err_and(OutputError::is_closed), "{format:?}: {written:?}");
     }
+}
+
+/// The spellings are those of Spark 4.3's `CAST(… AS STRING)` and `to_json`.
+#[tokio::test(flavor = "multi_thread")]
+async fn variants_intervals_and_maps_are_printed_as_their_values() {
+    let query = r#"SELECT parse_json('{"a":1}') AS v, parse_json('"x"') AS s, CAST(NULL AS VARIANT) AS none,
+        DATE '2020-01-04' - DATE '2020-01-01' AS d, array(INTERVAL '1-2' YEAR TO MONTH) AS a,
+        map(1, 'one', 2, NULL) AS m, map('k', array(parse_json('[true]'), NULL)) AS deep,
+        named_struct('v', parse_json('2.5'), 'keys', map(array('a'), 1)) AS o"#;
+    let printed = async |format| {
+        let (sender, receiver) = std::sync::mpsc::channel();
+        let print = move |schema, batches: Batches<'_>| {
+            let mut writer = ResultWriter::new(Vec::new(), format);
+            let mut result = writer.begin(schema).unwrap();
+            batches.for_each(|batch| writer.write(&mut result, &batch.unwrap()).unwrap());
+            writer.end(result).unwrap();
+            sender.send(String::from_utf8(writer.into_inner()).unwrap()).unwrap();
+            Ok(())
+        };
+        one_process::session(Default::default(), 1).run_printable(query.to_owned(), print).await.unwrap();
+        receiver.recv().unwrap()
+    };
+
+    assert_eq!(
+        printed(OutputFormat::Json).await.trim_end(),
+        concat!(
+            r#"{"v":{"a":1},"s":"x","none":null,"d":"INTERVAL '3' DAY","a":["INTERVAL '1-2' YEAR TO MONTH"],"#,
+            r#""m":{"1":"one","2":null},"deep":{"k":[[true],null]},"o":{"v":2.5,"keys":{"[\"a\"]":1}}}"#
+        )
+    );
+    let csv = printed(OutputFormat::Csv).await;
+    assert!(csv.contains(r#""{""a"":1}","""x""",,INTERVAL '3' DAY,"#), "{csv}");
+    let table = printed(OutputFormat::Table).await;
+    assert!(table.contains(r#"| {"a":1} | "x" | NULL | INTERVAL '3' DAY |"#), "{table}");
 }

@@ -63,6 +63,7 @@ pub use origins::{SEND_ORIGINS, set_origin};
 pub use shared_json_parse::SharedJsonParse;
 pub use text::hive::hive_strings;
 pub use text::number as number_text;
+pub use text::printable::printable;
 pub use types::{arrow_type, spark_type};
 pub use udf::{own_arguments, own_call};
 pub use wire::wire_type;

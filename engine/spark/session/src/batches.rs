@@ -6,6 +6,7 @@ use arrow::datatypes::{DataType as ArrowType, Field as ArrowField, Schema, Schem
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::StreamWriter;
 use firesteel_sources::invalid_utf8;
+use firesteel_spark_functions::time::zone::Zone;
 use firesteel_spark_functions::wire_type;
 use firesteel_spark_tree::{Condition, Field};
 use std::sync::Arc;
@@ -75,6 +76,22 @@ impl Encoder {
         writer.write(batch)?;
         writer.into_inner()
     }
+}
+
+/// A batch of [`Encoder::convert`], with variants and intervals as Spark's text.
+pub(crate) fn printable(
+    batch: &RecordBatch,
+    fields: &[Field],
+    zone: &Zone,
+) -> Result<RecordBatch, Condition> {
+    let columns = batch.schema_ref().fields().iter().zip(batch.columns()).zip(fields);
+    let (printed, columns): (Vec<_>, Vec<_>) = columns
+        .map(|((own, column), field)| {
+            Ok(firesteel_spark_functions::printable(own, column, &field.data_type, zone)?)
+        })
+        .collect::<datafusion::error::Result<_>>()
+        .map_err(|error| internal(error.to_string()))?;
+    RecordBatch::try_new(Arc::new(Schema::new(printed)), columns).map_err(|error| internal(error.to_string()))
 }
 
 /// Casts a column, and names the fields of structs anew: by their place, because names may repeat.

@@ -1,6 +1,6 @@
 //! Scripts in Spark's SQL: the same session and statements as a client's, without a client.
 
-use crate::batches::Encoder;
+use crate::batches::{Encoder, printable};
 use crate::catalog::ApplicationCatalog;
 use crate::connector::Connectors;
 use crate::context::StatementContext;
@@ -12,6 +12,7 @@ use crate::work::{Work, ask};
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder};
+use firesteel_spark_functions::time::zone::Zone;
 use firesteel_spark_functions::{arrow_type, spark_type};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_sql::{ScriptStatement, parse_script_with, parse_statement_with};
@@ -83,6 +84,24 @@ impl ScriptSession {
             let Outcome::Rows(result) = outcome else { return Ok(()) };
             let encoder = Encoder::new(&result.fields, result.time_zone);
             show(encoder.schema(), &mut result.batches.map(|batch| encoder.convert(&batch?)))
+        };
+        self.run_each(text, encode).await
+    }
+
+    /// As [`Self::run`], for a printer: variants and intervals come as Spark's text.
+    pub async fn run_printable(
+        &self,
+        text: String,
+        mut show: impl FnMut(SchemaRef, Batches<'_>) -> Result<(), Condition> + Send + 'static,
+    ) -> Result<Vec<Duration>, Box<ScriptFault>> {
+        let encode = move |outcome: Outcome<'_>| {
+            let Outcome::Rows(result) = outcome else { return Ok(()) };
+            let encoder = Encoder::new(&result.fields, result.time_zone);
+            let zone = Zone::parse(result.time_zone)?;
+            let convert = |batch: &RecordBatch| printable(&encoder.convert(batch)?, &result.fields, &zone);
+
+            let schema = convert(&RecordBatch::new_empty(encoder.schema()))?.schema();
+            show(schema, &mut result.batches.map(|batch| convert(&batch?)))
         };
         self.run_each(text, encode).await
     }

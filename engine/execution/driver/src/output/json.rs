@@ -1,6 +1,8 @@
 //! Values as JSON: the names of an object are all different, and a number that JSON has not is a text, as Spark writes it.
 
-use arrow::array::{Array, ArrayRef, ArrowPrimitiveType, AsArray, PrimitiveArray, RecordBatch};
+use arrow::array::{
+    Array, ArrayRef, ArrowPrimitiveType, AsArray, MapArray, PrimitiveArray, RecordBatch, StringArray,
+};
 use arrow::datatypes::{DataType, FieldRef, Fields, Float16Type, Float32Type, Float64Type};
 use arrow::error::ArrowError;
 use arrow::json::writer::{Encoder, EncoderFactory, EncoderOptions, NullableEncoder, make_encoder};
@@ -64,6 +66,14 @@ impl EncoderFactory for Exceptions {
     ) -> Result<Option<NullableEncoder<'a>>, ArrowError> {
         let encoder: Box<dyn Encoder + 'a> = match array.data_type() {
             DataType::Struct(fields) => Box::new(Object::new(fields, array.as_struct().columns(), options)?),
+            DataType::Map(..) => Box::new(Map::new(array.as_map(), options)?),
+            // Arrow would show the items the list's field, which lacks their extension type.
+            DataType::List(item) if !Arc::ptr_eq(item, field) => {
+                return make_encoder(item, array, options).map(Some);
+            }
+            DataType::Utf8 if field.extension_type_name() == Some("arrow.json") => {
+                Box::new(Embedded(array.as_string()))
+            }
             DataType::Float16 => Box::new(Floats::<Float16Type>::new(field, array)?),
             DataType::Float32 => Box::new(Floats::<Float32Type>::new(field, array)?),
             DataType::Float64 => Box::new(Floats::<Float64Type>::new(field, array)?),
@@ -101,12 +111,65 @@ impl Encoder for Object<'_> {
                 out.push(b',');
             }
             out.extend_from_slice(key);
-            match values.is_null(row) {
-                true => out.extend_from_slice(b"null"),
-                false => values.encode(row, out),
-            }
+            value_or_null(values, row, out);
         }
         out.push(b'}');
+    }
+}
+
+/// An object. Keys of any type become its names.
+struct Map<'a> {
+    offsets: &'a [i32],
+    keys: NullableEncoder<'a>,
+    values: NullableEncoder<'a>,
+}
+
+impl<'a> Map<'a> {
+    fn new(map: &'a MapArray, options: &'a EncoderOptions) -> Result<Self, ArrowError> {
+        let fields = map.entries().fields();
+        Ok(Self {
+            offsets: map.value_offsets(),
+            keys: make_encoder(&fields[0], map.keys(), options)?,
+            values: make_encoder(&fields[1], map.values(), options)?,
+        })
+    }
+}
+
+impl Encoder for Map<'_> {
+    fn encode(&mut self, row: usize, out: &mut Vec<u8>) {
+        out.push(b'{');
+        for (n, entry) in (self.offsets[row] as usize..self.offsets[row + 1] as usize).enumerate() {
+            if n > 0 {
+                out.push(b',');
+            }
+
+            let start = out.len();
+            self.keys.encode(entry, out);
+            if out.get(start) != Some(&b'"') {
+                let name = serde_json::Value::from(String::from_utf8_lossy(&out.split_off(start)));
+                out.extend_from_slice(name.to_string().as_bytes());
+            }
+
+            out.push(b':');
+            value_or_null(&mut self.values, entry, out);
+        }
+        out.push(b'}');
+    }
+}
+
+/// Texts that are JSON already.
+struct Embedded<'a>(&'a StringArray);
+
+impl Encoder for Embedded<'_> {
+    fn encode(&mut self, row: usize, out: &mut Vec<u8>) {
+        out.extend_from_slice(self.0.value(row).as_bytes());
+    }
+}
+
+fn value_or_null(values: &mut NullableEncoder<'_>, row: usize, out: &mut Vec<u8>) {
+    match values.is_null(row) {
+        true => out.extend_from_slice(b"null"),
+        false => values.encode(row, out),
     }
 }
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod hive;
 pub mod number;
+pub(crate) mod printable;
 
 use crate::error::{Result, engine};
 use crate::time::interval::{self, Units};
