@@ -57,8 +57,7 @@ impl Rules {
     pub(super) fn parse(text: &str) -> Option<Self> {
         let named =
             |name: &str| Rule::ALL.iter().copied().find(|rule| rule.name().eq_ignore_ascii_case(name.trim()));
-        // Spark's `SET` keeps the quotes of a value.
-        match text.trim().trim_matches('\'').to_ascii_lowercase().as_str() {
+        match text.trim().to_ascii_lowercase().as_str() {
             "" | "none" => Some(Self::default()),
             "all" => Some(Rule::ALL.iter().copied().collect()),
             names => names.split(',').map(named).collect(),

@@ -229,7 +229,7 @@ table! {
         DIALECT: () = Type {
                 words: "spark",
                 example: "spark",
-                read: |text| text.trim_matches('\'').eq_ignore_ascii_case(crate::dialect::SPARK).then_some(()),
+                read: |text| text.eq_ignore_ascii_case(crate::dialect::SPARK).then_some(()),
             },
             Engine, "firesteel.sql.dialect", "spark",
             "the SQL of scripts, which is always Spark's. Each submission records it";

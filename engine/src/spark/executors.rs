@@ -150,7 +150,7 @@ pub(super) fn changed_options(begun_with: &Settings, settings: &Settings) -> Vec
     let changed =
         settings.iter().filter(|(key, value)| is_option(key) && begun_with.get(*key) != Some(value));
     // Spark's SET keeps the quotes around a value.
-    changed.map(|(key, value)| (key.clone(), value.trim_matches('\'').to_owned())).collect()
+    changed.map(|(key, value)| (key.clone(), value.clone())).collect()
 }
 
 impl Engine for Executors {

@@ -52,7 +52,7 @@ struct DataFrame {
 impl DataFrame {
     fn of_sql(cx: &StatementContext<'_>, text: &str) -> Result<Self, Condition> {
         let conf = &cx.functions.conf;
-        let statement = parse_statement_with(&substituted(text, conf.all()), &conf.clone().into())?;
+        let statement = parse_statement_with(&substituted(text, conf.all())?, &conf.clone().into())?;
 
         match cx.prepare(statement)? {
             (cx, Statement::Query(relation)) if !matches!(relation.node, Node::Catalog { .. }) => {

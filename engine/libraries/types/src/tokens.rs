@@ -38,13 +38,15 @@ const SYMBOLS: [&str; 39] = [
     ".", "[", "]", "{", "}", ":", ";", "=", "<", ">", "+", "-", "*", "/", "%", "~", "&", "|", "^", "?", "!",
 ];
 
-/// The end of the comment or the quotation that begins at `at`, else of one character.
+/// The end of the comment, quotation or word that begins at `at`, else of one character.
 pub fn skip(text: &str, at: usize) -> Result<usize, Condition> {
     let rest = text.get(at..).unwrap_or_default();
     match rest.chars().next() {
         _ if rest.starts_with("--") => Ok(line_comment(text, at)),
         _ if rest.starts_with("/*") => block_comment(text, at),
         Some(quote @ ('\'' | '"' | '`')) => quoted(text, at, quote, quote != '`'),
+        Some('r' | 'R') if let Some(quote @ ('\'' | '"')) = rest[1..].chars().next() => raw(text, at, quote),
+        Some(letter) if is_word(letter) => Ok(text.len() - rest.trim_start_matches(is_word).len()),
         Some(other) => Ok(at + other.len_utf8()),
         None => Ok(at + 1),
     }

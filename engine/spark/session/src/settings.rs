@@ -207,13 +207,12 @@ fn check(key: &str, value: &str) -> Result<(), Condition> {
         return Err(Condition::new("INVALID_CONF_VALUE.REQUIREMENT", "22022", refusal.to_string()));
     }
     if key.starts_with(DATAFUSION)
-        && let Err(refusal) =
-            firesteel_common::settings::check(&Property::of(key, value.trim_matches('\'')), false)
+        && let Err(refusal) = firesteel_common::settings::check(&Property::of(key, value), false)
     {
         return Err(Condition::new("INVALID_CONF_VALUE.REQUIREMENT", "22022", refusal.to_string()));
     }
     if key.starts_with(DATAFUSION)
-        && let Err(refusal) = ConfigOptions::new().set(key, value.trim_matches('\''))
+        && let Err(refusal) = ConfigOptions::new().set(key, value)
     {
         let message = format!("{key}={value}: {}", refusal.message());
         return Err(Condition::new("INVALID_CONF_VALUE.REQUIREMENT", "22022", message));

@@ -37,7 +37,7 @@ pub fn parse_script_with(
         line += before[std::mem::replace(&mut counted, start)..].matches('\n').count();
         let column = || before.rsplit('\n').next().unwrap_or_default().chars().count();
         let arguments = firesteel_spark_tree::SqlConf::new(settings.clone()).into();
-        let parse = |written| crate::parse_statement_with(&substituted(written, &settings), &arguments);
+        let parse = |written| crate::parse_statement_with(&substituted(written, &settings)?, &arguments);
         let mut statement = parse(written);
         // A compound statement has semicolons inside, and goes on to the `END` that completes it.
         while after_word(written, "BEGIN").is_some() && statement.as_ref().is_err_and(is_incomplete) {
@@ -109,10 +109,13 @@ fn split(text: &str) -> Result<Vec<&str>, Condition> {
 }
 
 /// Puts the values of settings where `${name}` or `${hivevar:name}` stands. The names of secrets stay.
-pub fn substituted(text: &str, settings: &BTreeMap<String, String>) -> String {
+///
+/// # Errors
+/// For `${env:name}` and `${system:name}` without such a setting: the driver's environment is not the user's.
+pub fn substituted(text: &str, settings: &BTreeMap<String, String>) -> Result<String, Condition> {
     if settings.get("spark.sql.variable.substitute").is_some_and(|value| value.eq_ignore_ascii_case("false"))
     {
-        return text.to_owned();
+        return Ok(text.to_owned());
     }
     let value = |name: &str| {
         let bare = ["hivevar:", "hiveconf:", "sparkconf:", "spark:"]
@@ -131,8 +134,16 @@ pub fn substituted(text: &str, settings: &BTreeMap<String, String>) -> String {
     let mut parts = text.split("${");
     let mut whole = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        let found = part.split_once('}').and_then(|(name, rest)| Some([value(name)?, rest]));
-        whole.extend(found.unwrap_or(["${", part]));
+        match part.split_once('}') {
+            Some((name, rest)) if let Some(value) = value(name) => whole.extend([value, rest]),
+            Some((name, _)) if name.starts_with("env:") || name.starts_with("system:") => {
+                return Err(Condition::unsupported(format!(
+                    "reading ${{{name}}} from the driver's environment"
+                ))
+                .instead(&format!("--conf spark.hivevar.{name}=VALUE")));
+            }
+            _ => whole.extend(["${", part]),
+        }
     }
-    whole
+    Ok(whole)
 }

@@ -41,8 +41,17 @@ pub(crate) fn setting(text: &str) -> Result<Option<Statement>> {
     };
     Ok(Some(Statement::Set {
         key: (!rest.is_empty()).then(|| key.to_owned()),
-        value: value.map(|value| value.trim().trim_matches('`').to_owned()),
+        value: value.map(|value| setting_value(key, value.trim())),
     }))
+}
+
+/// Spark keeps the quotes around a value. Settings that Spark does not have can do without them.
+fn setting_value(key: &str, written: &str) -> String {
+    let is_ours = key.starts_with("firesteel.") || key.starts_with("datafusion.");
+    match written.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\'')) {
+        Some(inside) if is_ours => inside.to_owned(),
+        _ => written.trim_matches('`').to_owned(),
+    }
 }
 
 /// What is behind a word at the beginning; none if another is there.

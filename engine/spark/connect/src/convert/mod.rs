@@ -210,6 +210,6 @@ fn sql(reader: &mut Reader<'_>, text: &wire::Sql) -> Result<Statement, Condition
     }
     arguments.positional = text.pos_args.iter().map(constant).collect::<Result<_, _>>()?;
     arguments.positional.extend(reader.expressions(&text.pos_arguments)?);
-    reader.last_sql = firesteel_spark_sql::substituted(&text.query, reader.conf.all());
+    reader.last_sql = firesteel_spark_sql::substituted(&text.query, reader.conf.all())?;
     firesteel_spark_sql::parse_statement_with(&reader.last_sql, &arguments)
 }

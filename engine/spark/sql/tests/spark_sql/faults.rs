@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use firesteel_spark_sql::{Arguments, parse_expression, parse_script, parse_statement, parse_statement_with};
+use firesteel_spark_sql::{
+    Arguments, parse_expression, parse_script, parse_statement, parse_statement_with, substituted,
+};
 use firesteel_spark_tree::{Expression, Literal, Statement};
 
 use crate::plans::tree;
@@ -97,6 +99,34 @@ fn a_script_is_its_statements_with_their_lines() {
     assert_eq!(places, [(2, "SELECT ';' AS a"), (4, "SET x.y = a 'b'"), (6, "SELECT `;` FROM t -- last")]);
     let fault = parse_script("SELECT 1;\nSELECT 2; SELECT a b c").expect_err("c");
     assert!(fault.place.contains("(line 2, pos 21)"), "{fault}");
+}
+
+#[test]
+fn a_backslash_escapes_no_quote_in_a_raw_string_of_a_script() {
+    let texts = [r"SELECT r'a\', 1", r#"SELECT R"a\""#, r"SELECT a OR'\';'"];
+    let statements = parse_script(&texts.join(";")).expect("a script");
+    assert_eq!(Vec::from_iter(statements.iter().map(|statement| statement.text.as_str())), texts);
+}
+
+#[test]
+fn only_sparks_own_settings_keep_the_quotes_of_their_values() {
+    for (key, value) in [("spark.a", "'b c'"), ("firesteel.a", "b c"), ("datafusion.a", "b c")] {
+        assert_eq!(
+            parse_statement(&format!("SET {key} = 'b c'")),
+            Ok(Statement::Set { key: Some(key.to_owned()), value: Some(value.to_owned()) })
+        );
+    }
+}
+
+#[test]
+fn a_variable_of_the_environment_has_to_be_passed_in() {
+    let settings = BTreeMap::from([("spark.hivevar.env:DAY".to_owned(), "7".to_owned())]);
+    assert_eq!(substituted("'${env:DAY}'", &settings), Ok("'7'".to_owned()));
+
+    for name in ["env:HOME", "system:user.name"] {
+        let fault = substituted(&format!("'${{{name}}}'"), &settings).expect_err(name);
+        assert!(fault.message.ends_with(&format!("--conf spark.hivevar.{name}=VALUE")), "{fault}");
+    }
 }
 
 #[test]
