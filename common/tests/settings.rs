@@ -107,6 +107,21 @@ fn what_contradicts_itself_or_is_nothing_is_refused() {
     assert!(shown.len() < 400 && shown.contains("expected auto, none, lz4 or zstd"), "{shown}");
 }
 
+#[test]
+fn an_option_of_datafusion_without_effect_on_queries_is_only_for_programs() {
+    for (key, hint) in [
+        ("execution.time_zone", "spark.sql.session.timeZone"),
+        ("execution.parquet.compression", "spark.sql.parquet.compression.codec"),
+        ("sql_parser.default_null_ordering", "Spark's settings"),
+        ("catalog.has_header", "options of the reader"),
+    ] {
+        let property = Property::of(&format!("datafusion.{key}"), "true");
+        let refusal = check(&property, false).unwrap_err().to_string();
+        assert!(refusal.contains("has no effect") && refusal.contains(hint), "{refusal}");
+        assert_eq!(check(&property, true), Ok(()));
+    }
+}
+
 /// Their names are a list that a test of the engine compares with what it links.
 #[test]
 fn options_of_others_are_known_by_name_and_kind() {

@@ -1,8 +1,9 @@
 //! Whether a setting can be used at all, and what was meant if not.
 
+use super::foreign::counterpart;
 use super::{
     ALL, About, CONNECTION, DATAFUSION, PREFIX, Reader, STORE, datafusion_options, find, is_store_option,
-    store_options,
+    store_options, tunes_queries,
 };
 use crate::{nearest, redacted_value};
 
@@ -28,6 +29,8 @@ pub enum InvalidSetting {
     Unknown { origin: String, key: String, hint: String },
     #[error("{origin}: {value:?}: expected {values}, as in {name}={example}")]
     Value { origin: String, name: String, value: String, values: String, example: String },
+    #[error("{}{key} has no effect on SQL and DataFrames\nhint: use {instead} instead", place(origin, key))]
+    WithoutEffect { origin: String, key: String, instead: &'static str },
     #[error("{name} is {max}, and other settings ask for {least} executors at least")]
     Range { name: &'static str, max: u32, least: u32 },
 }
@@ -67,6 +70,14 @@ pub fn check(property: &Property, has_own: bool) -> Result<(), InvalidSetting> {
         return Ok(());
     } else if key.starts_with(DATAFUSION) {
         if let Some((name, values)) = datafusion_options().find(|(name, _)| *name == key) {
+            if !has_own && !tunes_queries(key) {
+                let origin = property.origin.clone();
+                return Err(InvalidSetting::WithoutEffect {
+                    origin,
+                    key: key.to_owned(),
+                    instead: counterpart(key),
+                });
+            }
             return match values.accepts(&property.value) {
                 true => Ok(()),
                 false => Err(refused(property, name, &values.to_string(), values.example())),

@@ -70,6 +70,50 @@ pub fn datafusion_options() -> impl Iterator<Item = (&'static str, Values)> {
     })
 }
 
+/// The beginnings of the options that say how a plan runs. The others concern DataFusion's own SQL, functions,
+/// tables and writers, which only a Rust program reaches.
+const TUNING: [&str; 24] = [
+    "optimizer.",
+    "execution.batch_size",
+    "execution.coalesce_batches",
+    "execution.enable_file_stream_work_stealing",
+    "execution.enable_migration_aggregate",
+    "execution.enforce_batch_size_in_joins",
+    "execution.hash_join_buffering_capacity",
+    "execution.max_spill_file_size_bytes",
+    "execution.meta_fetch_concurrency",
+    "execution.parquet.bloom_filter_on_read",
+    "execution.parquet.enable_page_index",
+    "execution.parquet.force_filter_selections",
+    "execution.parquet.max_in_list_size",
+    "execution.parquet.max_predicate_cache_size",
+    "execution.parquet.pruning",
+    "execution.parquet.pushdown_filters",
+    "execution.parquet.reorder_filters",
+    "execution.perfect_hash_join_",
+    "execution.planning_concurrency",
+    "execution.skip_partial_aggregation_",
+    "execution.sort_",
+    "execution.spill_compression",
+    "execution.target_partitions",
+    "execution.use_row_number_estimates_",
+];
+
+/// Whether an option of DataFusion has an effect on SQL and DataFrames.
+pub fn tunes_queries(option: &str) -> bool {
+    option.strip_prefix(DATAFUSION).is_some_and(|name| TUNING.iter().any(|known| name.starts_with(known)))
+}
+
+/// What has the effect, in SQL and DataFrames, of an option that does not [tune](tunes_queries) them.
+pub(super) fn counterpart(option: &str) -> &'static str {
+    match option {
+        "datafusion.execution.time_zone" => "spark.sql.session.timeZone",
+        "datafusion.execution.enable_ansi_mode" => "spark.sql.ansi.enabled",
+        "datafusion.execution.parquet.compression" => "spark.sql.parquet.compression.codec",
+        _ => "Spark's settings, or the options of the reader or writer,",
+    }
+}
+
 /// In lower case, without [`STORE`].
 pub fn store_options() -> impl Iterator<Item = &'static str> {
     STORE_OPTIONS.split_whitespace()

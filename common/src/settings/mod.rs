@@ -8,7 +8,9 @@ mod table;
 mod values;
 
 pub use check::{InvalidSetting, Property, check, daemon};
-pub use foreign::{CONNECTION, DATAFUSION, STORE, datafusion_options, is_store_option, store_options};
+pub use foreign::{
+    CONNECTION, DATAFUSION, STORE, datafusion_options, is_store_option, store_options, tunes_queries,
+};
 pub use rules::{Rule, Rules};
 pub use table::*;
 pub use values::{Compression, ExecutionMode, SchedulerMode};

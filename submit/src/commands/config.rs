@@ -5,7 +5,9 @@ use crate::display::one_line;
 use crate::exit::{Exit, Failure};
 use crate::output::print;
 use crate::settings::Settings;
-use firesteel_common::settings::{ALL, About, CONNECTION, Property, Reader, STORE, datafusion_options};
+use firesteel_common::settings::{
+    ALL, About, CONNECTION, Property, Reader, STORE, datafusion_options, tunes_queries,
+};
 use firesteel_common::{Redaction, property_line};
 
 /// Every setting that a submission may have, with what it may be and what it means.
@@ -25,8 +27,11 @@ pub fn list() -> Result<Exit, Failure> {
         "an option of a named connection to a database, such as url, user or password".to_owned();
     rows.push(row(&format!("{CONNECTION}NAME.OPTION"), "", connection));
     // Apart: their names are long.
-    let foreign = datafusion_options().map(|(name, values)| vec![name.to_owned(), values.to_string()]);
-    let foreign = table(&["SETTING OF DATAFUSION", "VALUES"], &[], foreign.collect());
+    let foreign = datafusion_options().map(|(name, values)| {
+        let jobs = if tunes_queries(name) { "all jobs" } else { "Rust programs" };
+        vec![name.to_owned(), values.to_string(), jobs.to_owned()]
+    });
+    let foreign = table(&["SETTING OF DATAFUSION", "VALUES", "FOR"], &[], foreign.collect());
     print(&format!("{}\n{foreign}", table(&["SETTING", "DEFAULT", "MEANING"], &[], rows)))?;
     Ok(Exit::Success)
 }

@@ -59,7 +59,8 @@ async fn every_setting_is_listed_with_what_it_may_be() {
         "firesteel.speculation true start a second copy of slow tasks of a staged query: true or false"
     );
     assert!(line("firesteel.executor.memory").ends_with(" 1g Memory of each executor"));
-    assert!(line("datafusion.execution.batch_size").ends_with("a whole number from 1"));
+    assert!(line("datafusion.execution.batch_size").ends_with("a whole number from 1 all jobs"));
+    assert!(line("datafusion.execution.time_zone").ends_with("Rust programs"));
     assert!(!done.text().contains("firesteel.test"));
 }
 

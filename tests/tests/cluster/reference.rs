@@ -33,8 +33,9 @@ These go along with the application.
 |---|---|---|---|
 ";
 const FOREIGN: &str = "
-`datafusion.*` settings are [DataFusion's](https://datafusion.apache.org/user-guide/configs.html); `firesteel.store.NAME` is an option
-of the object store, such as `firesteel.store.aws_region`. A program may have settings of its own that begin with `firesteel.`.
+`datafusion.*` settings are [DataFusion's](https://datafusion.apache.org/user-guide/configs.html). SQL and DataFrames take those that
+tune how a query runs, which `submit config list` marks, and a Rust program takes all. `firesteel.store.NAME` is an option of the object
+store, such as `firesteel.store.aws_region`. A program may have settings of its own that begin with `firesteel.`.
 
 ## Spark's settings
 

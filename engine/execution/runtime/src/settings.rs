@@ -209,7 +209,7 @@ fn check_datafusion(settings: &[(String, String)]) -> Result<(), InvalidSetting>
             |reason: String| InvalidSetting::DataFusion { key: key.clone(), value: value.clone(), reason };
         if let Err(error) = options.set(key, value) {
             // The table knows names that are spelled nearly so.
-            table::check(&Property::of(key, value), false)?;
+            table::check(&Property::of(key, value), true)?;
             return Err(reject(error.strip_backtrace()));
         }
         if options.execution.target_partitions < MIN_TARGET_PARTITIONS {
