@@ -51,6 +51,21 @@ fn partitions_are_found_by_their_values() {
     );
 }
 
+#[test]
+fn each_declaration_of_a_partitioned_table_says_that_its_partitions_have_to_be_added() {
+    let cluster = Cluster::start(1, 1);
+    let dir = cluster.dir();
+    fs::create_dir_all(dir.join("log/day=1")).unwrap();
+    fs::write(dir.join("log/day=1/a.csv"), "1\n").unwrap();
+    let warehouse = format!("--conf=spark.sql.warehouse.dir={}/warehouse", dir.display());
+    let declare = format!("CREATE TABLE log USING csv LOCATION '{}/log'", dir.display());
+
+    for _ in 0..2 {
+        let run = cluster.run([&warehouse, "-e", &declare]);
+        assert!(run.stderr.contains("until MSCK REPAIR TABLE log"), "{}", run.stderr);
+    }
+}
+
 /// As in Spark, an empty text comes back as NULL.
 #[test]
 fn every_partition_value_is_written_and_read_again() {

@@ -34,7 +34,13 @@ pub fn declare(cx: &StatementContext<'_>, new: TableDefinition) -> Result<(), Co
         table.properties.extend(defaults.into_iter().filter(|_| name.catalog.metastore().is_none()));
     }
     match &old {
-        Some(_) if !new.replace => return cx.redeclare(&name, &table),
+        Some(old) if !new.replace => {
+            cx.redeclare(&name, &table)?;
+            if old.metadata().is_some_and(|old| old.properties.contains_key(PARTITION_LIST)) {
+                cx.engine.notify(only_added_partitions(&table.name));
+            }
+            return Ok(());
+        }
         Some(old) if old.is_in_metastore() => return replace_by_empty(cx, &name, old, &table),
         Some(old) if table.managed_location().is_some() => cx.delete_rows(old, None)?,
         _ => {}
@@ -43,17 +49,19 @@ pub fn declare(cx: &StatementContext<'_>, new: TableDefinition) -> Result<(), Co
     if cx.takes_partition_list(&Table::stored(&name.catalog, table.clone())?)? {
         table.properties.insert(PARTITION_LIST.to_owned(), String::new());
         if cx.has_directory(table.files().map_or("", |files| &files.location))? {
-            cx.engine.notify(format!(
-                "as in Spark, {0} has no partition until MSCK REPAIR TABLE {0}, ADD PARTITION or a write \
-                 adds it",
-                table.name
-            ));
+            cx.engine.notify(only_added_partitions(&table.name));
         }
     }
     match cx.store(&name, &table, old.is_some()) {
         Err(error) if error.name == "TABLE_OR_VIEW_ALREADY_EXISTS" && new.if_not_exists => Ok(()),
         outcome => outcome,
     }
+}
+
+fn only_added_partitions(table: &str) -> String {
+    format!(
+        "as in Spark, {table} has no partition until MSCK REPAIR TABLE {table}, ADD PARTITION or a write adds it"
+    )
 }
 
 /// The old files go by a commit without rows, so that a failure leaves all of them, and the old entry.
