@@ -15,7 +15,8 @@ use firesteel_runtime::plans::rules::{
     Rule as PhysicalRule, aggregates, arithmetic, balanced, casts, columns_first, constant_keys,
     distinct_sums, empty_sets, false_keys, hidden_values, in_lists, inferred, lambda_variables, null_peers,
     null_safe, offsets, ordered_scans, orders, own_aggregates, projections, repeated_keys, safe_filters,
-    same_names, set_operations, shadows, simplifier, subqueries, top_groups, unsure, wide, withheld,
+    same_names, set_operations, shadows, simplifier, subqueries, thresholds, top_groups, unsure, wide,
+    withheld,
 };
 use firesteel_runtime::plans::{limits, nested_keys, optimized, partitions};
 use firesteel_runtime::serde;
@@ -180,6 +181,7 @@ pub fn physical_rules(target: PlanTarget) -> Vec<PhysicalRule> {
         Arc::new(nested_keys::NoFiltersOnNestedKeys(push_down_filters(
             FilterPushdown::new_post_optimization(),
         ))),
+        Arc::new(thresholds::ThresholdsPastNumbers),
         Arc::new(orders::RestoreSorts),
         Arc::new(aggregates::NoSoftLimitsOnSortedGroups),
         Arc::new(physical::sanity_checker::SanityCheckPlan::new()),

@@ -1,10 +1,13 @@
 //! The optimizer's rules where a plan or a file matters. Those whose rows say all are in `tests/pyspark/answers`.
 
 use crate::sql::Sql;
+use datafusion::common::tree_node::TreeNode;
 use datafusion::optimizer::{Analyzer, Optimizer};
 use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
 use datafusion::physical_plan::displayable;
+use datafusion::physical_plan::filter::FilterExec;
 use firesteel_engine::rules::{LEFT_OUT, analyzer_rules, optimizer_rules, physical_rules};
+use firesteel_runtime::filters::with_selective_scans;
 use firesteel_sources::PlanTarget;
 
 /// After an upgrade of DataFusion, this shows which of its rules are new, gone or moved.
@@ -128,6 +131,46 @@ async fn an_aggregate_drops_no_rows_of_another() {
     let (directory, sql) = (tempfile::tempdir().unwrap(), Sql::of_engine());
     files(&sql, &directory, "f", &["SELECT 5 AS n", "SELECT 1 AS n", "SELECT 9 AS n", "SELECT 8 AS n"]).await;
     assert_eq!(sql.rows("SELECT max(n + 1), min(n) FROM f").await, "10,1");
+}
+
+#[tokio::test]
+async fn a_scan_gets_the_threshold_of_a_sort_whose_ties_keep_their_order() {
+    let (directory, sql) = (tempfile::tempdir().unwrap(), Sql::of_engine());
+    sql.set("execution.batch_size", 10);
+    let parts = [0, 100, 200].map(|first| {
+        format!(
+            "SELECT id, nullif(id % 50, 7) AS k, string(id) AS s FROM range({first}, {first} + 100, 1, 1)"
+        )
+    });
+    files(&sql, &directory, "f", &parts.each_ref().map(String::as_str)).await;
+    let is_sent = async |query: &str| {
+        let plan = physical_plan(&sql, query).await;
+        assert!(plan.contains("NumberRowsExec"), "{plan}");
+        plan.lines().any(|line| line.contains("DataSourceExec") && line.contains("DynamicFilter"))
+    };
+
+    for (query, expected) in [
+        ("SELECT id FROM f ORDER BY k LIMIT 4", "107 157 57 7"),
+        ("SELECT id FROM f ORDER BY k DESC LIMIT 8", "149 199 249 299 48 49 98 99"),
+        ("SELECT s FROM f WHERE id > 0 ORDER BY k NULLS LAST LIMIT 3", "100 150 50"),
+    ] {
+        assert!(is_sent(query).await, "{query}");
+        assert_eq!(sql.rows(query).await, expected, "{query}");
+    }
+    for query in [
+        "SELECT id, monotonically_increasing_id() FROM f ORDER BY k LIMIT 4",
+        "SELECT id FROM f WHERE rand() < 0.5 ORDER BY k LIMIT 4",
+        "SELECT id FROM f WHERE k <> 0 ORDER BY 10 div k LIMIT 4",
+    ] {
+        assert!(!is_sent(query).await, "{query}");
+    }
+
+    // A filter that collects a whole batch would keep the first rows from the sort.
+    let plan =
+        with_selective_scans(sql.plan("SELECT id FROM f WHERE k > 1 ORDER BY k LIMIT 4").await).unwrap();
+    let hands_on_at_once = plan
+        .exists(|node| Ok(node.downcast_ref::<FilterExec>().is_some_and(|filter| filter.batch_size() == 1)));
+    assert!(hands_on_at_once.unwrap());
 }
 
 /// The numbers are those of DataFusion's issues.

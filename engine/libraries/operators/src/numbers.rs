@@ -110,6 +110,11 @@ impl NumberRowsExec {
         Ok(Self::new(input, self.numbering.clone()))
     }
 
+    /// See [`Numbering::is_exact`].
+    pub fn is_exact(&self) -> bool {
+        self.numbering.is_exact
+    }
+
     /// Whether a row has the same number in each run.
     pub fn is_deterministic(&self) -> bool {
         self.numbering.partitions.is_some()

@@ -17,7 +17,7 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::stream::{EmptyRecordBatchStream, RecordBatchStreamAdapter};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use datafusion_distributed::DistributedLeafExec;
-use firesteel_operators::one_input;
+use firesteel_operators::{NumberRowsExec, one_input};
 use firesteel_parquet::RowTest;
 use futures::{TryStreamExt, stream};
 use std::fmt;
@@ -66,7 +66,9 @@ fn without_coalescing(node: Arc<dyn ExecutionPlan>) -> Result<Transformed<Arc<dy
         Some(filter) if filter.input().is::<SelectiveScanExec>() => {
             Ok(Transformed::yes(Arc::new(filter.with_batch_size(1)?)))
         }
-        None if node.is::<ProjectionExec>() => node.map_children(without_coalescing),
+        None if node.is::<ProjectionExec>() || node.is::<NumberRowsExec>() => {
+            node.map_children(without_coalescing)
+        }
         _ => Ok(Transformed::no(node)),
     }
 }

@@ -32,6 +32,7 @@ pub mod shadows;
 pub mod simplifier;
 pub mod subqueries;
 pub mod sum;
+pub mod thresholds;
 pub mod top_groups;
 pub mod unsure;
 pub mod wide;
