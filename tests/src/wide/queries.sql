@@ -68,8 +68,8 @@ FROM visits WHERE site_id = 7 AND event_date BETWEEN DATE '2025-03-10' AND DATE 
 GROUP BY title ORDER BY n DESC, title LIMIT 10;
 
 -- q20: a series over time
-SELECT date_trunc('hour', event_time) AS begins, count(*) AS n, avg(load_ms) AS load_ms, max(scroll_depth) AS depth
-FROM visits WHERE is_mobile = 1 GROUP BY 1 ORDER BY 1;
+SELECT CAST(date_trunc('hour', event_time) AS STRING) AS begins, count(*) AS n, avg(load_ms) AS load_ms, max(scroll_depth) AS depth
+FROM visits WHERE is_mobile = 1 GROUP BY date_trunc('hour', event_time) ORDER BY 1;
 
 -- q21: columns that are mostly NULL
 SELECT tag_source, tag_medium, count(*) AS n, sum(price) AS revenue, avg(age) AS age

@@ -2,7 +2,7 @@
 
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::status::{items, status};
-use firesteel_tests::suite::{SPREAD_SMALL_TABLES, csv_view};
+use firesteel_tests::suite::SPREAD_SMALL_TABLES;
 use serde_json::Value;
 
 /// Tasks of the measured stage.
@@ -20,7 +20,12 @@ pub fn run(workers: usize, cores: u32) {
     let bytes = lines.len() as u64;
     std::fs::write(&file, format!("k,v\n{lines}")).expect("temporary directory");
     let query = "SELECT k, count(*) AS n FROM many GROUP BY k;\n";
-    let sql = [SPREAD_SMALL_TABLES, &csv_view("many", &file), &query.repeat(3)].concat();
+    // With declared columns: inferring them would be a further job among the measured ones.
+    let view = format!(
+        "CREATE TEMPORARY VIEW many (k BIGINT, v BIGINT) USING csv OPTIONS (path '{}', header true);\n",
+        file.display()
+    );
+    let sql = [SPREAD_SMALL_TABLES, &view, &query.repeat(3)].concat();
     let script = cluster.script("tasks.sql", &sql);
     let spread = format!("firesteel.scan.bytesPerPartition={}", bytes / TASKS / 2);
     let most = format!("firesteel.staged.maxTasks={TASKS}");
