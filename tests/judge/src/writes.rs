@@ -38,7 +38,8 @@ const CSV: &[Options] = &[
     &[("header", "true")],
     &[("header", "false")],
     &[("header", "true"), ("sep", ";")],
-    &[("header", "true"), ("quote", "'")],
+    // Spark writes an empty text as two double quotes whatever the quote is, and reads those back as text.
+    &[("header", "true"), ("quote", "'"), ("emptyValue", "")],
     &[("header", "true"), ("compression", "gzip")],
     &[("header", "true"), ("compression", "zstd")],
     &[("header", "true"), ("escape", "\"")],
