@@ -47,7 +47,9 @@ impl Site {
 
     fn open_with(&self, settings: &WarehouseSettings) -> Arc<dyn Catalog> {
         Arc::clone(
-            Catalogs::open(settings, Arc::clone(&self.runtime), Arc::new(drop)).get(DEFAULT_CATALOG).unwrap(),
+            Catalogs::open(settings, Arc::clone(&self.runtime), Arc::new(drop), Default::default())
+                .get(DEFAULT_CATALOG)
+                .unwrap(),
         )
     }
 

@@ -66,6 +66,32 @@ fn each_declaration_of_a_partitioned_table_says_that_its_partitions_have_to_be_a
     }
 }
 
+#[test]
+fn an_application_that_declares_a_table_again_sees_only_the_partitions_that_it_adds() {
+    let cluster = Cluster::start(1, 1);
+    let dir = cluster.dir();
+    for day in 1..=2 {
+        fs::create_dir_all(dir.join(format!("log/day={day}"))).unwrap();
+        fs::write(dir.join(format!("log/day={day}/a.csv")), format!("{day}0\n")).unwrap();
+    }
+    let warehouse = format!("--conf=spark.sql.warehouse.dir={}/warehouse", dir.display());
+    let declare = format!(
+        "CREATE TABLE log (n INT, day INT) USING csv PARTITIONED BY (day) LOCATION '{}/log';",
+        dir.display()
+    );
+    let rows_after = |statements: &str| {
+        let script = cluster.script("log.sql", &format!("{statements} SELECT * FROM log ORDER BY day, n"));
+        cluster.csv("client", &script, &["-q", &warehouse])
+    };
+
+    assert_eq!(rows_after(&format!("{declare} ALTER TABLE log ADD PARTITION (day=1);")), "n,day\n10,1\n");
+    assert_eq!(rows_after(&format!("{declare} ALTER TABLE log ADD PARTITION (day=2);")), "n,day\n20,2\n");
+    assert_eq!(rows_after(&format!("{declare} INSERT INTO log VALUES (11, 1);")), "n,day\n10,1\n11,1\n");
+    assert_eq!(rows_after(&format!("{declare} SHOW PARTITIONS log;")), "partition\n\nn,day\n");
+    assert_eq!(rows_after(""), "n,day\n10,1\n11,1\n20,2\n");
+    assert_eq!(rows_after(&format!("{declare} MSCK REPAIR TABLE log;")), "n,day\n10,1\n11,1\n20,2\n");
+}
+
 /// As in Spark, an empty text comes back as NULL.
 #[test]
 fn every_partition_value_is_written_and_read_again() {

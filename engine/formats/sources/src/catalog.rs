@@ -4,7 +4,7 @@
 
 use crate::SourceError;
 use crate::partitions::Metastore;
-use crate::warehouse::{Warehouse, WarehouseSettings};
+use crate::warehouse::{OwnPartitions, Warehouse, WarehouseSettings};
 use async_trait::async_trait;
 use datafusion::error::DataFusionError;
 use datafusion::execution::runtime_env::RuntimeEnv;
@@ -417,8 +417,13 @@ pub struct Catalogs(Vec<Arc<dyn Catalog>>);
 
 impl Catalogs {
     /// Creates no file and reaches no object store.
-    pub fn open(settings: &WarehouseSettings, runtime: Arc<RuntimeEnv>, notify: Notify) -> Self {
-        Self(vec![Arc::new(Warehouse::open(settings, runtime, notify))])
+    pub fn open(
+        settings: &WarehouseSettings,
+        runtime: Arc<RuntimeEnv>,
+        notify: Notify,
+        own_partitions: OwnPartitions,
+    ) -> Self {
+        Self(vec![Arc::new(Warehouse::open(settings, runtime, notify, own_partitions))])
     }
 
     /// With these, too, unless their names are taken. A metastore takes the place of the warehouse.

@@ -25,6 +25,7 @@ pub use dropped::{ReplacedTable, says_external};
 pub use grants::{AclChange, Securable};
 pub(crate) use guard::Guard;
 pub use location::{WAREHOUSE_DIR, WarehouseSettings, below, normalized, overlap};
+pub use partitions::OwnPartitions;
 pub use storage::{Storage, require_writable};
 
 use crate::authorization::{Caller, Privilege};
@@ -72,6 +73,7 @@ pub struct Warehouse {
     notify: Notify,
     /// Of the cluster's warehouse, which may be `first`, `second` or neither.
     guard: Option<Guard>,
+    own_partitions: OwnPartitions,
 }
 
 impl std::fmt::Debug for Warehouse {
@@ -81,7 +83,12 @@ impl std::fmt::Debug for Warehouse {
 }
 
 impl Warehouse {
-    pub fn open(settings: &WarehouseSettings, runtime: Arc<RuntimeEnv>, notify: Notify) -> Self {
+    pub fn open(
+        settings: &WarehouseSettings,
+        runtime: Arc<RuntimeEnv>,
+        notify: Notify,
+        own_partitions: OwnPartitions,
+    ) -> Self {
         let root = |location| Root { location, storage: Storage::Durable(Arc::clone(&runtime)) };
         let mut roots = settings.roots().into_iter();
         let first = root(roots.next().unwrap_or_default());
@@ -92,7 +99,15 @@ impl Warehouse {
         let unsaved =
             Root { location: first.location.clone(), storage: Storage::Memory(Arc::new(InMemory::new())) };
         let guard = Caller::current().and_then(|caller| Guard::new(caller, &runtime));
-        Self { first, second: roots.next().map(root), is_first_open: !is_closed, unsaved, notify, guard }
+        Self {
+            first,
+            second: roots.next().map(root),
+            is_first_open: !is_closed,
+            unsaved,
+            notify,
+            guard,
+            own_partitions,
+        }
     }
 
     fn roots(&self) -> Vec<&Root> {

@@ -194,6 +194,7 @@ impl Session {
                 &settings,
                 engine.context().runtime_env(),
                 Arc::new(move |notice| told.notify(notice)),
+                self.shared.own_partitions.clone(),
             )
         })
     }

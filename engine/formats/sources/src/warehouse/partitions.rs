@@ -6,7 +6,57 @@ use crate::partitions::{
     CatalogPartition, PartitionCatalog, PartitionFilter, PartitionValues, partition_values,
 };
 use async_trait::async_trait;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The partitions that one application has added to the tables that it has declared again.
+///
+/// In Spark such a table begins without partitions. Emptying the stored list would take them from all other readers, and from
+/// another run of the same script. So the stored list has everybody's partitions, and this application sees only its own.
+#[derive(Debug, Clone, Default)]
+pub struct OwnPartitions(Arc<Mutex<BTreeMap<TableId, BTreeSet<PartitionValues>>>>);
+
+/// When the table was created, and its location. Both outlast a rename.
+type TableId = (Option<i64>, String);
+
+fn id(table: &TableMetadata) -> TableId {
+    (table.created, location(table).to_owned())
+}
+
+impl OwnPartitions {
+    fn tables(&self) -> MutexGuard<'_, BTreeMap<TableId, BTreeSet<PartitionValues>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// From now on the application sees only the partitions that it adds to this table.
+    pub fn begin(&self, table: &TableMetadata) {
+        self.tables().insert(id(table), BTreeSet::new());
+    }
+
+    /// Those of the table's directories that the application sees.
+    pub fn among<'a>(
+        &self,
+        table: &TableMetadata,
+        listed: impl IntoIterator<Item = &'a str>,
+    ) -> Vec<&'a str> {
+        let tables = self.tables();
+        let own = tables.get(&id(table));
+        let is_seen = |directory: &&str| own.is_none_or(|own| own.contains(&partition_values(directory)));
+        listed.into_iter().filter(is_seen).collect()
+    }
+
+    fn change(
+        &self,
+        table: &TableMetadata,
+        dropped: &BTreeSet<&PartitionValues>,
+        added: &[CatalogPartition],
+    ) {
+        if let Some(own) = self.tables().get_mut(&id(table)) {
+            own.retain(|values| !dropped.contains(values));
+            own.extend(added.iter().map(|partition| partition.values.clone()));
+        }
+    }
+}
 
 fn location(table: &TableMetadata) -> &str {
     table.files().map_or("", |files| &files.location)
@@ -37,7 +87,7 @@ impl Warehouse {
             location: format!("{}/{directory}", location(table)),
             own_format: None,
         };
-        Ok(directories(table, &now)?.into_iter().map(partition).collect())
+        Ok(self.own_partitions.among(table, directories(table, &now)?).into_iter().map(partition).collect())
     }
 
     /// Removes the partitions with some values, and then adds those that the list lacks.
@@ -65,7 +115,9 @@ impl Warehouse {
             new.properties.insert(PARTITION_LIST.to_owned(), Vec::from_iter(list).join("\n"));
             Ok(new)
         };
-        (self as &dyn Catalog).update_table(&table.database, &table.name, change).await
+        (self as &dyn Catalog).update_table::<CatalogError>(&table.database, &table.name, change).await?;
+        self.own_partitions.change(table, &dropped, added);
+        Ok(())
     }
 }
 

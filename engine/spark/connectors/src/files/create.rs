@@ -36,7 +36,9 @@ pub fn declare(cx: &StatementContext<'_>, new: TableDefinition) -> Result<(), Co
     match &old {
         Some(old) if !new.replace => {
             cx.redeclare(&name, &table)?;
-            if old.metadata().is_some_and(|old| old.properties.contains_key(PARTITION_LIST)) {
+            if let Some(old) = old.metadata().filter(|old| old.properties.contains_key(PARTITION_LIST)) {
+                cx.session.shared.own_partitions.begin(old);
+                cx.changed(old.files().map_or("", |files| &files.location))?;
                 cx.engine.notify(only_added_partitions(&table.name));
             }
             return Ok(());

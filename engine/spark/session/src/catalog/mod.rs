@@ -47,6 +47,7 @@ use crate::extensions::lock;
 use crate::session_cache::SessionCache;
 use crate::session_cache::Subject;
 use firesteel_sources::catalog::{Catalog, TableFiles, TableMetadata};
+use firesteel_sources::warehouse::OwnPartitions;
 use firesteel_spark_tree::{Condition, DataType, Field};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -159,6 +160,7 @@ pub fn columns(metadata: &TableMetadata) -> Result<Vec<Field>, Condition> {
 /// What the sessions of an application have in common.
 pub struct ApplicationCatalog {
     pub connectors: Connectors,
+    pub own_partitions: OwnPartitions,
     pub uncommitted: crate::transaction::Uncommitted,
     /// By their names in lower case.
     global_views: Mutex<BTreeMap<String, Arc<Table>>>,
@@ -171,6 +173,7 @@ impl ApplicationCatalog {
     pub fn new(connectors: Connectors) -> Arc<Self> {
         Arc::new(Self {
             connectors,
+            own_partitions: OwnPartitions::default(),
             uncommitted: Default::default(),
             global_views: Mutex::default(),
             declared: Mutex::default(),

@@ -37,7 +37,10 @@ impl StatementContext<'_> {
     /// The directories that a scan of a warehouse's table is limited to, one a line. `None` stands for all.
     pub fn scanned_partitions(&self, table: &Table) -> Result<Option<String>, Condition> {
         match table.property(PARTITION_LIST) {
-            Some(list) if self.takes_partition_list(table)? => Ok(Some(list.to_owned())),
+            Some(list) if self.takes_partition_list(table)? => {
+                let own = &self.session.shared.own_partitions;
+                Ok(table.metadata().map(|entry| own.among(entry, list.lines()).join("\n")))
+            }
             None if table.property(DROPPED).is_some() => {
                 Ok(Some(Vec::from_iter(self.live_partitions(table)?).join("\n")))
             }
