@@ -133,7 +133,14 @@ assert int(version.split(".")[0]) >= 4' 2>/dev/null
 build() {
     require_toolchain
     echo "building; the first time takes a while (docs/start/installing.md says how long) ..." >&2
-    (cd "$root" && cargo build --locked --package firesteel --profile "$cargo_profile") || fail "the build failed"
+    (
+        cd "$root"
+        # These programs stay on this machine, so they need not wait for an OpenSSL of their own.
+        if [ "$cargo_profile" = dev ] && pkg-config --atleast-version 3 openssl 2>/dev/null; then
+            export OPENSSL_NO_VENDOR=${OPENSSL_NO_VENDOR:-1}
+        fi
+        cargo build --locked --package firesteel --profile "$cargo_profile"
+    ) || fail "the build failed"
 }
 
 has_programs() {
@@ -158,7 +165,7 @@ image_builder() {
     command -v buildah || command -v podman || command -v docker
 }
 
-# Chooses the build of the tests where no optimised one is there, so that nobody waits for two. Returns 1 if it does not.
+# Chooses the unoptimised build, which the tests also leave, where no optimised one is there. Returns 1 if it does not.
 fall_back_to_dev_build() {
     [ -z "${FIRESTEEL_BIN_DIR:-}" ] && ! has_programs || return 1
     cargo_profile=dev

@@ -7,7 +7,7 @@
 #        scripts/quickstart.sh --once        stops everything at the end (FIRESTEEL_QUICKSTART_EXIT=1 does the same)
 #        scripts/quickstart.sh --stop        stops what an earlier run left running
 #
-# It takes optimised programs where they are built, and otherwise shares the build of scripts/run.sh and scripts/test.sh.
+# It takes optimised programs where they are built, and otherwise shares the unoptimised build of scripts/run.sh.
 # It may be run again: what runs is used, what is built is not built again. Everything it writes outside the build
 # directory is under ~/.firesteel/quickstart (FIRESTEEL_QUICKSTART_DIR).
 set -eu -o pipefail

@@ -3,8 +3,8 @@
 #
 # usage: scripts/run.sh [--release] [OPTIONS OF SUBMIT] SCRIPT.py [ARGS]…     in local mode, unless --master names a cluster
 #
-# It takes optimised programs where they are built, and --release builds them. Otherwise it shares the build of
-# scripts/test.sh, which is ready sooner and runs several times slower.
+# It takes optimised programs where they are built, and --release builds them. Otherwise it builds unoptimised
+# ones, which are ready far sooner and run many times slower.
 set -eu
 . "$(dirname "$0")/common.sh"
 
