@@ -26,6 +26,16 @@ def test_an_embedded_database_has_sparks_rows_and_types(site, name):
     assert site.output("spark-submit", "--master=local[2]", "--jars", JARS[name], *job) == expected(f"{name}.txt")
 
 
+def test_the_jvm_compiles_no_source_from_the_temporary_directory(site):
+    shared = site.home / "tmp"
+    shared.mkdir()
+    (shared / "Math.java").write_text("class Math {}")
+    site.env["TMPDIR"] = str(shared)
+
+    view = f"CREATE TEMPORARY VIEW t USING jdbc OPTIONS (url '{url(site, 'h2')}', query 'SELECT 7 AS n')"
+    assert site.output("spark-sql", "--master=local", "--jars", JARS["h2"], "-e", f"{view}; SELECT * FROM t") == "7\n"
+
+
 @pytest.mark.long
 def test_the_jvms_zone_and_properties_count_as_in_spark(site):
     flags = ["--driver-java-options", "-Duser.timezone=America/New_York -Dteam='big data'"]

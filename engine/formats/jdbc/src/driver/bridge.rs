@@ -8,7 +8,9 @@ use crate::error::{self, Result, of_server, other, unsupported};
 use firesteel_common::Secret;
 use firesteel_common::java_options::argument_file;
 use firesteel_sources::SourceError;
+use std::fs::Permissions;
 use std::io::{BufRead, Write};
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, PoisonError};
@@ -54,19 +56,21 @@ impl Jvm {
             .jars
             .iter()
             .map(|jar| jar_directory.map_or_else(|| jar.path.clone(), |all| all.join(&jar.parcel)));
-        let source = tempfile::Builder::new().suffix(".java").tempfile().map_err(other)?;
+        // Java compiles the neighbours of a source file, too, so nobody else may write beside it.
+        let private =
+            tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir().map_err(other)?;
+        let (source, properties) = (private.path().join("Bridge.java"), private.path().join("arguments"));
         std::fs::write(&source, include_str!("Bridge.java")).map_err(other)?;
-        let properties = tempfile::NamedTempFile::new().map_err(other)?;
         std::fs::write(&properties, argument_file(options.properties.iter().map(Secret::expose)))
             .map_err(other)?;
 
         let mut command = Command::new(java.ok_or_else(|| no_jdk(&"there is no java"))?);
         command.args([HEAP, "-XX:+UseSerialGC", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError"]);
         command.args(["-Xlog:disable", "-XX:+DisplayVMOutputToStderr", "--enable-native-access=ALL-UNNAMED"]);
-        command.arg(format!("@{}", properties.path().display()));
+        command.arg(format!("@{}", properties.display()));
         command.arg(format!("-Duser.timezone={}", options.time_zone));
         command.arg(format!("-Djava.io.tmpdir={}", std::env::temp_dir().display()));
-        command.arg("-cp").arg(std::env::join_paths(jars).map_err(other)?).arg(source.path());
+        command.arg("-cp").arg(std::env::join_paths(jars).map_err(other)?).arg(source);
         if let Some(directory) = options.directory.as_ref().filter(|directory| directory.read_dir().is_ok()) {
             command.current_dir(directory);
         }
