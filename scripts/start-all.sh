@@ -6,6 +6,7 @@
 #
 # --warehouse says where the cluster's tables are, and is remembered [default: ~/.firesteel/warehouse; none with --run-as].
 # --security-dir takes the directory that `firesteel-master init-security` has made.
+# --trust-accounts names other accounts of this machine that may use a cluster without security.
 # --print-master starts nothing: it prints the master's URL, and fails if none is running.
 # The other options are those of scripts/start-worker.sh. The master takes its own from the environment, such as FIRESTEEL_MASTER_PORT and
 # FIRESTEEL_MASTER_WEBUI_PORT.
@@ -19,7 +20,7 @@ warehouse=""
 default_warehouse=$state_dir/warehouse
 has_data_dirs=""
 # They cannot enter this user's directories, so they get no default.
-has_other_users=${FIRESTEEL_WORKER_RUN_AS:-}
+application_users=${FIRESTEEL_WORKER_RUN_AS:-}
 arguments=()
 while [ $# -gt 0 ]; do
     case "$1" in
@@ -36,6 +37,12 @@ while [ $# -gt 0 ]; do
             shift
             ;;
         --security-dir=*) security_dir=${1#*=} ;;
+        --trust-accounts)
+            [ $# -ge 2 ] || fail "--trust-accounts needs a value" "" 2
+            export FIRESTEEL_TRUST_ACCOUNTS=$2
+            shift
+            ;;
+        --trust-accounts=*) export FIRESTEEL_TRUST_ACCOUNTS=${1#*=} ;;
         --print-master)
             live_pid master >/dev/null || exit 1
             ready_field master master
@@ -45,7 +52,8 @@ while [ $# -gt 0 ]; do
         *)
             case "$1" in
                 --data-dir | --data-dir=*) has_data_dirs=yes ;;
-                --run-as | --run-as=*) has_other_users=yes ;;
+                --run-as) application_users=${2:-} ;;
+                --run-as=*) application_users=${1#*=} ;;
             esac
             arguments+=("$1")
             ;;
@@ -73,10 +81,12 @@ if live_pid master >/dev/null; then
 else
     if [ -n "$warehouse" ]; then
         options+=(--warehouse "$warehouse")
-    elif [ -z "$has_other_users" ]; then
+    elif [ -z "$application_users" ]; then
         make_private_dir "$default_warehouse"
         options+=(--default-warehouse "$default_warehouse")
     fi
+    # Drivers call the master under their own user.
+    [ -z "$application_users" ] || export FIRESTEEL_TRUST_ACCOUNTS=${FIRESTEEL_TRUST_ACCOUNTS:-},$application_users
     "$root/scripts/start-master.sh" ${options[@]+"${options[@]}"} >/dev/null
     master_is_new=yes
 fi

@@ -134,6 +134,8 @@ pub struct GatewayPort {
     pub port: u16,
     /// The PEM files of its certificate and its key.
     pub tls: Option<(PathBuf, PathBuf)>,
+    /// Those of `--trust-accounts`. `None` where the masters ask each caller for a token.
+    pub trusted_accounts: Option<String>,
     /// Gets its address once the port answers.
     pub ready_file: Option<PathBuf>,
 }

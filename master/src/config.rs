@@ -123,6 +123,10 @@ pub struct Flags {
     /// programs here [env: FIRESTEEL_INSECURE_BIND]
     #[arg(long)]
     pub insecure_bind: bool,
+    /// Without security: other accounts of this machine that may use the ports, with this account's rights. Names, ids,
+    /// ranges of ids, or all [env: FIRESTEEL_TRUST_ACCOUNTS]
+    #[arg(long, value_name = "ACCOUNT,…")]
+    pub trust_accounts: Option<String>,
     /// Write a JSON file with the URLs and the process id once the ports answer
     #[arg(long, value_name = "FILE")]
     pub ready_file: Option<PathBuf>,
@@ -175,8 +179,9 @@ pub struct Config {
     pub first_application_number: Option<u64>,
     /// What makes the queues of `--queues-file`.
     pub queues: Vec<Command>,
-    /// `None`: every port is open to whoever reaches it.
     pub security_dir: Option<PathBuf>,
+    /// Those of `--trust-accounts`. `None`: the ports ask for tokens, or are open to whoever reaches them.
+    pub trusted_accounts: Option<String>,
     pub ready_file: Option<PathBuf>,
     pub log_level: String,
     pub log_format: Format,
@@ -251,6 +256,7 @@ const PROPERTIES: &[&str] = &[
     "port",
     "advertise-host",
     "security-dir",
+    "trust-accounts",
     "raft-port",
     "join",
     "bootstrap-expect",
@@ -351,6 +357,9 @@ pub fn resolve(flags: Flags, environment: impl Fn(&str) -> Option<String>) -> Re
     if !channel::is_loopback(&host) && !insecure_bind && security_dir.is_none() {
         return Err(ConfigError::OpenToTheNetwork { host });
     }
+    let trusted_accounts = pick("trust-accounts", flags.trust_accounts, &["FIRESTEEL_TRUST_ACCOUNTS"]);
+    let trusted_accounts = (!insecure_bind && security_dir.is_none())
+        .then(|| trusted_accounts.map(|setting| setting.value).unwrap_or_default());
     let defaults = Timing::default();
     let worker_timeout = millis(
         "worker-timeout-ms",
@@ -506,6 +515,7 @@ pub fn resolve(flags: Flags, environment: impl Fn(&str) -> Option<String>) -> Re
         timing,
         history,
         security_dir,
+        trusted_accounts,
         ready_file: flags.ready_file,
         log_level,
         log_format,

@@ -15,7 +15,7 @@ use firesteel_master_node::peers::service::{Presence, Running};
 use firesteel_master_node::{backup, duties, services, sessions};
 use firesteel_master_pages as web;
 use firesteel_master_pages::{AllowedHosts, Door, Environment, WebContext};
-use firesteel_security::{Caller, MasterSecurity, SecurityError};
+use firesteel_security::{Accounts, Caller, MasterSecurity, SecurityError};
 use firesteel_telemetry::traces::{Service, Traces};
 use futures::future::BoxFuture;
 use std::io::{self, Write};
@@ -103,6 +103,8 @@ impl Daemon {
             None => ("http", [None; 3]),
             Some(own) => ("https", [Some(&own.client_port), Some(&own.peer_port), Some(&own.web_port)]),
         };
+        let accounts = config.trusted_accounts.as_deref().map_or(Accounts::All, Accounts::trusting);
+        let incoming = |tcp, tls| firesteel_proto::channel::incoming(tcp, tls, accounts.clone());
         let grpc = bind(&config.host, config.port, "--port").await?;
         let web_listener = bind(&config.host, config.webui_port, "--webui-port").await?;
         let (grpc_port, web_port) = (local_port(&grpc)?, local_port(&web_listener)?);
@@ -162,7 +164,7 @@ impl Daemon {
         };
         let presence = Presence::new(raft_id, own.clone(), config.plan.expect);
         let peers_router = presence.router();
-        let (stop, raft) = (stopping.clone(), firesteel_proto::channel::incoming(raft, peer_tls));
+        let (stop, raft) = (stopping.clone(), incoming(raft, peer_tls));
         servers.spawn(async move {
             peers_router
                 .serve_with_incoming_shutdown(raft, stop.cancelled_owned())
@@ -266,7 +268,7 @@ impl Daemon {
             stopping: stopping.clone(),
         };
         let router = services::router(cluster.clone());
-        let (stop, grpc) = (stopping.clone(), firesteel_proto::channel::incoming(grpc, client_tls));
+        let (stop, grpc) = (stopping.clone(), incoming(grpc, client_tls));
         servers.spawn(async move {
             router
                 .serve_with_incoming_shutdown(grpc, stop.cancelled_owned())
@@ -275,7 +277,7 @@ impl Daemon {
         });
         if let Some(connect) = connect {
             let (router, stop) = (sessions::router(cluster.clone()), stopping.clone());
-            let connect = firesteel_proto::channel::incoming(connect, client_tls).letting_plain_in();
+            let connect = incoming(connect, client_tls).letting_plain_in();
             servers.spawn(async move {
                 let served = router.serve_with_incoming_shutdown(connect, stop.cancelled_owned());
                 served.await.map_err(|e| DaemonError::Server(e.to_string()))
@@ -283,8 +285,7 @@ impl Daemon {
         }
         let rest = rest.map(|listener| (listener, web::submissions_router(context.clone())));
         for (listener, routes) in [(web_listener, web::router(context))].into_iter().chain(rest) {
-            let (stop, web) =
-                (stopping.clone(), firesteel_proto::channel::incoming(listener, web_tls).without_idle());
+            let (stop, web) = (stopping.clone(), incoming(listener, web_tls).without_idle());
             servers.spawn(async move {
                 axum::serve(web, routes.into_make_service_with_connect_info::<Caller>())
                     .with_graceful_shutdown(stop.cancelled_owned())

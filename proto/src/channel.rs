@@ -1,7 +1,7 @@
 //! Channels and servers: time limits, keep-alive, message sizes, TLS, in one place.
 
 use firesteel_common::Secret;
-use firesteel_security::{ClientTls, Listener, Refusal, ServerTls, refusal};
+use firesteel_security::{Accounts, ClientTls, Listener, Refusal, ServerTls, refusal};
 use hyper_util::rt::TokioIo;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -364,8 +364,8 @@ pub fn server() -> Server {
 }
 
 /// Connections for [`server`], plain without `tls`. Each request has a [`firesteel_security::Caller`] as an extension.
-pub fn incoming(listener: TcpListener, tls: Option<&ServerTls>) -> Listener {
-    Listener::new(listener, tls.cloned())
+pub fn incoming(listener: TcpListener, tls: Option<&ServerTls>, accounts: Accounts) -> Listener {
+    Listener::new(listener, tls.cloned(), accounts)
 }
 
 /// Whether what listens at `HOST:PORT` speaks TLS, which is why it does not understand us.

@@ -389,7 +389,7 @@ mod tests {
             let address = listener.local_addr().unwrap().to_string();
             let service = MastersServer::from_arc(state.clone());
             let server = tokio::spawn(async move {
-                let incoming = channel::incoming(listener, None);
+                let incoming = channel::incoming(listener, None, firesteel_security::Accounts::own());
                 channel::server().add_service(service).serve_with_incoming(incoming).await.unwrap();
             });
             Self { state, address, server }

@@ -348,7 +348,7 @@ impl Cluster {
         for dir in [self.dir.path(), &programs] {
             std::fs::set_permissions(dir, Permissions::from_mode(0o755)).expect("permissions");
         }
-        for name in ["firesteel-worker", "firesteel-supervisor", "firesteel-engine"] {
+        for name in ["firesteel-worker", "firesteel-supervisor", "firesteel-engine", "submit"] {
             let (built, moved) = (binary(name), programs.join(name));
             // The same file, unless it is on another disk.
             std::fs::hard_link(&built, &moved)

@@ -30,11 +30,12 @@ const PROPERTY_PREFIX: &str = "firesteel.worker.";
 /// Unlike other flags, this one does not replace what its variable and its property name: they would be seen.
 const HIDE: &str = "hide";
 const HIDE_VARIABLE: &str = "FIRESTEEL_WORKER_HIDE";
-const PROPERTIES: [&str; 27] = [
+const PROPERTIES: [&str; 28] = [
     "host",
     "port",
     "executor-ports",
     "security-dir",
+    "trust-accounts",
     "webui-port",
     "cores",
     "memory",
@@ -221,6 +222,11 @@ pub struct Args {
     /// Without --security-dir: allow --host to be an address that other machines can reach, although nothing authenticates them
     #[arg(long, env = "FIRESTEEL_INSECURE_BIND", value_parser = clap::builder::FalseyValueParser::new())]
     pub insecure_bind: bool,
+
+    /// Without security: other accounts of this machine that may use the ports, with this account's rights. Names, ids,
+    /// ranges of ids, or all
+    #[arg(long, env = "FIRESTEEL_TRUST_ACCOUNTS", value_name = "ACCOUNT,…")]
+    pub trust_accounts: Option<String>,
 }
 
 fn parse_port(text: &str) -> Result<u16, std::num::ParseIntError> {
@@ -343,8 +349,9 @@ pub struct Config {
     pub drain_within: Duration,
     pub is_dedicated: bool,
     pub ready_file: Option<PathBuf>,
-    /// `None`: whoever reaches a port may use it.
     pub security_dir: Option<PathBuf>,
+    /// Those of `--trust-accounts`. `None`: the ports ask for tokens, or are open to whoever reaches them.
+    pub trusted_accounts: Option<String>,
     /// `None`: no traces.
     pub otlp_endpoint: Option<Endpoint>,
 }
@@ -488,6 +495,8 @@ impl Config {
             drain_within: args.drain_within,
             is_dedicated: args.dedicated,
             ready_file: args.ready_file.clone().map(absolute).transpose()?,
+            trusted_accounts: (!args.insecure_bind && security_dir.is_none())
+                .then(|| args.trust_accounts.clone().unwrap_or_default()),
             security_dir,
             otlp_endpoint: args.otlp_endpoint.clone(),
         })

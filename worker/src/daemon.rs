@@ -35,7 +35,7 @@ use firesteel_proto::masters::Masters;
 use firesteel_proto::v1;
 use firesteel_proto::v1::worker_logs_server::WorkerLogsServer;
 use firesteel_proto::v1::worker_sessions_server::WorkerSessionsServer;
-use firesteel_security::{Caller, SecurityError, WorkerSecurity};
+use firesteel_security::{Accounts, Caller, SecurityError, WorkerSecurity};
 use firesteel_telemetry::traces::{Service, Traces};
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -238,6 +238,10 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
     let logs = WorkerLogsServer::new(logs).max_decoding_message_size(REQUEST_BYTES_MAX);
     let sessions =
         WorkerSessionsServer::new(SessionService { workdir: workdir.clone(), snapshots: handle.snapshots() });
+    let mut accounts = config.trusted_accounts.as_deref().map_or(Accounts::All, Accounts::trusting);
+    if let Some(applications) = config.sandbox.run_as {
+        accounts = accounts.and(applications.ids());
+    }
     let needs_certificate = security.is_some();
     let masters_only = move |request: Request<()>| logs_caller(needs_certificate, request);
     let mut service = tokio::spawn(
@@ -246,7 +250,11 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
             .add_service(InterceptedService::new(logs, masters_only))
             .add_service(InterceptedService::new(sessions, masters_only))
             .add_service(shuffle.clone().server())
-            .serve_with_incoming(channel::incoming(service, security.as_ref().map(|own| &own.port))),
+            .serve_with_incoming(channel::incoming(
+                service,
+                security.as_ref().map(|own| &own.port),
+                accounts.clone(),
+            )),
     );
     let (measured, shuffle_usage) = watch::channel(Arc::default());
     tokio::spawn(watch_usage(shuffle_root, measured));
@@ -267,7 +275,7 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
         names: security.as_ref().map(|own| own.names.clone()).unwrap_or_default(),
         url: bound.ui.clone(),
     }));
-    let page = channel::incoming(page, security.as_ref().map(|own| &own.web_port)).without_idle();
+    let page = channel::incoming(page, security.as_ref().map(|own| &own.web_port), accounts).without_idle();
     tokio::spawn(async move { axum::serve(page, router).await });
 
     let (leave, dismissed) = (CancellationToken::new(), CancellationToken::new());

@@ -1,7 +1,7 @@
 //! What the gateways for Thrift and Livy share: their port, and how clients of HTTP log in.
 
-use crate::{Identity, Listener, ServerTls, TlsError};
-use axum::http::{HeaderMap, header};
+use crate::{Accounts, Identity, Listener, ServerTls, TlsError};
+use axum::http::{HeaderMap, Uri, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use firesteel_common::{GatewayPort, Secret};
@@ -52,7 +52,8 @@ impl GatewayListener {
                 .and_then(|()| std::fs::rename(&unfinished, path))
                 .map_err(failed(path))?;
         }
-        Ok(Self { listener: Listener::new(tcp, tls), address })
+        let accounts = port.trusted_accounts.as_deref().map_or(Accounts::All, Accounts::trusting);
+        Ok(Self { listener: Listener::new(tcp, tls, accounts), address })
     }
 }
 
@@ -69,6 +70,13 @@ impl BasicLogin {
         let (user, password) = text.split_once(':')?;
         Some(Self { user: user.to_owned(), password: Secret::new(password.trim()) })
     }
+}
+
+/// The proxy users that a request names as Hadoop's services take them: `?doAs=NAME`.
+pub fn do_as(uri: &Uri) -> Vec<String> {
+    let pairs = url::form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
+    let named = pairs.filter(|(key, name)| key.eq_ignore_ascii_case("doAs") && !name.is_empty());
+    named.map(|(_, name)| name.into_owned()).collect()
 }
 
 /// Any site can make a browser call a port on loopback. Browsers name the site, or carry its name as the host.

@@ -6,6 +6,7 @@
 //! People have tokens. An application's processes have an authority of their own, which all of them derive from its token.
 
 mod access;
+mod accounts;
 mod application;
 mod authority;
 mod directory;
@@ -17,6 +18,7 @@ mod tls;
 mod tokens;
 
 pub use access::{Access, OwnerRules};
+pub use accounts::Accounts;
 pub use application::{ApplicationIdentity, ApplicationSecurity};
 pub use authority::{Authority, Issued, MASTERS_NAME, Validity, WORKERS_NAME};
 pub use directory::{
@@ -24,7 +26,7 @@ pub use directory::{
     WorkerSecurity, add_token, add_token_by_hash, init, list_tokens, made_with, renew, revoke_token,
     set_owners, user_files,
 };
-pub use gateway::{BasicLogin, GatewayError, GatewayListener, is_from_a_browser};
+pub use gateway::{BasicLogin, GatewayError, GatewayListener, do_as, is_from_a_browser};
 pub use listener::{Caller, Listener};
 pub use open_connections::raise_open_files_limit;
 pub use socket::Socket;

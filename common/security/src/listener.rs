@@ -1,10 +1,12 @@
 //! Connections to a port, with TLS or without it. Handshakes go on side by side: one that hangs holds nobody up.
 //!
 //! # What strangers can take
+//! - An account that the port does not serve gets a refusal, and no service sees its connection.
 //! - Where too many handshakes are unfinished, the oldest of whoever has most of them makes room.
 //! - So many connections are open at a time, of one other machine half of them; more are closed at once.
 //! - Who says nothing is let go; on a page's port also who has stopped saying or taking anything ([`Listener::without_idle`]).
 
+use crate::accounts::{Accounts, Stranger};
 use crate::open_connections::Open;
 use crate::socket::{Io, Socket};
 use crate::tls::ServerTls;
@@ -45,8 +47,10 @@ pub struct Caller {
 pub struct Listener {
     tcp: TcpListener,
     tls: Option<ServerTls>,
+    accounts: Accounts,
     lets_plain_in: bool,
-    handshakes: JoinSet<Result<Socket, (SocketAddr, io::Error)>>,
+    /// One that ends with a refusal gives no socket.
+    handshakes: JoinSet<Result<Option<Socket>, (SocketAddr, io::Error)>>,
     /// Those, oldest first.
     begun: VecDeque<Handshake>,
     open: Open,
@@ -64,10 +68,11 @@ struct Handshake {
 
 impl Listener {
     /// Without `tls`, connections are plain.
-    pub fn new(tcp: TcpListener, tls: Option<ServerTls>) -> Self {
+    pub fn new(tcp: TcpListener, tls: Option<ServerTls>, accounts: Accounts) -> Self {
         Self {
             tcp,
             tls,
+            accounts,
             lets_plain_in: false,
             handshakes: JoinSet::new(),
             begun: VecDeque::new(),
@@ -103,7 +108,8 @@ impl Listener {
                 let task = done.as_ref().map_or_else(|error| error.id(), |(task, _)| *task);
                 self.begun.retain(|handshake| handshake.task != task);
                 match done {
-                    Ok((_, Ok(socket))) => return Poll::Ready(socket),
+                    Ok((_, Ok(Some(socket)))) => return Poll::Ready(socket),
+                    Ok((_, Ok(None))) => {}
                     Ok((_, Err((peer, error)))) => self.log(peer, &error),
                     // It had to make room.
                     Err(error) if error.is_cancelled() => {}
@@ -131,14 +137,25 @@ impl Listener {
             // Without it, Nagle and delayed acknowledgements hold small answers back for 40 ms.
             let _ = tcp.set_nodelay(true);
             let plain = Caller { address, certified: false, is_encrypted: false };
-            let Some(tls) = &self.tls else {
-                return Poll::Ready(Socket::new(Io::Plain(tcp), plain, self.idle, place));
-            };
-            let (acceptor, idle, lets_plain_in) = (tls.acceptor(), self.idle, self.lets_plain_in);
+            let stranger = self.accounts.check(&tcp).err();
+            match &stranger {
+                None if self.tls.is_none() => {
+                    return Poll::Ready(Socket::new(Io::Plain(tcp), plain, self.idle, place));
+                }
+                // Whoever only looks whether the port is open has gone by now.
+                None | Some(Stranger::Elsewhere) => {}
+                Some(stranger) => self.log(address, stranger),
+            }
+
+            let acceptor = self.tls.as_ref().map(ServerTls::acceptor);
+            let (idle, lets_plain_in) = (self.idle, self.lets_plain_in);
             if self.begun.len() >= HANDSHAKES_MAX {
                 self.make_room();
             }
             let handshake = async move {
+                let Some(acceptor) = acceptor else {
+                    return Ok(Socket::new(Io::Plain(tcp), plain, idle, place));
+                };
                 let mut first = [0];
                 if lets_plain_in && tcp.peek(&mut first).await? > 0 && first != [TLS_HANDSHAKE] {
                     return Ok(Socket::new(Io::Plain(tcp), plain, idle, place));
@@ -149,8 +166,14 @@ impl Listener {
                 Ok(Socket::new(Io::Tls(Box::new(tls)), caller, idle, place))
             };
             let abort = self.handshakes.spawn(async move {
+                if let Some(stranger) = stranger {
+                    let _ =
+                        timeout(HANDSHAKE_TIMEOUT, async { stranger.refuse(handshake.await?).await }).await;
+                    return Ok(None);
+                }
                 let done = timeout(HANDSHAKE_TIMEOUT, handshake).await;
-                done.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|error| (address, error))
+                let done: io::Result<_> = done.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+                done.map(Some).map_err(|error| (address, error))
             });
             self.begun.push_back(Handshake { task: abort.id(), from: address.ip(), abort });
         }
@@ -168,7 +191,7 @@ impl Listener {
         }
     }
 
-    fn log(&mut self, peer: SocketAddr, error: &io::Error) {
+    fn log(&mut self, peer: SocketAddr, error: &dyn std::error::Error) {
         if self.logged.is_some_and(|last| last.elapsed() < LOG_PAUSE) {
             self.unlogged += 1;
             return;
@@ -238,7 +261,7 @@ mod tests {
     async fn silent_peers_make_room_for_each_other() {
         let tcp = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = tcp.local_addr().unwrap();
-        let mut listener = Listener::new(tcp, Some(tls()));
+        let mut listener = Listener::new(tcp, Some(tls()), Accounts::All);
         let mut silent = Vec::new();
         // One at a time: what waits in the kernel is bounded, too.
         while silent.len() <= HANDSHAKES_MAX {
@@ -257,7 +280,7 @@ mod tests {
     #[tokio::test]
     async fn the_oldest_of_whoever_has_most_goes_first() {
         let tcp = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let mut listener = Listener::new(tcp, None);
+        let mut listener = Listener::new(tcp, None, Accounts::own());
         let hosts: [IpAddr; 3] = ["10.0.0.1", "10.0.0.2", "10.0.0.3"].map(|host| host.parse().unwrap());
         for host in [0, 1, 1, 2, 1, 0] {
             let abort = listener.handshakes.spawn(std::future::pending());
@@ -276,7 +299,7 @@ mod tests {
     async fn connections_beyond_the_bound_are_closed_until_one_ends() {
         let tcp = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = tcp.local_addr().unwrap();
-        let mut listener = Listener { open: Open::new(1), ..Listener::new(tcp, None) };
+        let mut listener = Listener { open: Open::new(1), ..Listener::new(tcp, None, Accounts::own()) };
         let _first = TcpStream::connect(address).await.unwrap();
         let (open, _) = listener.accept().await;
         let mut second = TcpStream::connect(address).await.unwrap();
@@ -294,7 +317,7 @@ mod tests {
         let tcp = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = tcp.local_addr().unwrap();
         let idle = Some(Duration::from_millis(20));
-        let mut listener = Listener { idle, ..Listener::new(tcp, None) };
+        let mut listener = Listener { idle, ..Listener::new(tcp, None, Accounts::own()) };
         let client = TcpStream::connect(address).await.unwrap();
         let (mut socket, _) = listener.accept().await;
         client.try_write(b"x").unwrap();

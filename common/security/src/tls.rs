@@ -280,7 +280,7 @@ pub(crate) mod tests {
     pub(crate) async fn exchange(server: &ServerTls, client: &ClientTls) -> Result<bool, String> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let mut listener = Listener::new(listener, Some(server.clone()));
+        let mut listener = Listener::new(listener, Some(server.clone()), crate::Accounts::All);
         let serving = tokio::spawn(async move {
             let (mut socket, _) = listener.accept().await;
             socket.write_all(b"hello").await.unwrap();

@@ -280,7 +280,11 @@ async fn another_server_at_a_workers_port_is_no_answer_of_the_worker() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let without_services = firesteel_proto::channel::server().add_routes(tonic::service::Routes::default());
-    tokio::spawn(without_services.serve_with_incoming(firesteel_proto::channel::incoming(listener, None)));
+    tokio::spawn(without_services.serve_with_incoming(firesteel_proto::channel::incoming(
+        listener,
+        None,
+        firesteel_security::Accounts::own(),
+    )));
     let token = firesteel_common::Secret::new("token");
     let network = tokio::runtime::Handle::current();
     let channels = firesteel_engine::transport::ApplicationChannels::new(&token, None, network).unwrap();

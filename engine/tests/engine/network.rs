@@ -142,7 +142,11 @@ async fn streams_that_nobody_reads_hold_up_no_other_call_to_an_executor() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let server = channel::server().add_service(WorkerSessionsServer::new(Endless));
-    tokio::spawn(server.serve_with_incoming(channel::incoming(listener, None)));
+    tokio::spawn(server.serve_with_incoming(channel::incoming(
+        listener,
+        None,
+        firesteel_security::Accounts::own(),
+    )));
     let channels =
         ApplicationChannels::new(&Secret::new("t"), None, tokio::runtime::Handle::current()).unwrap();
     let mut client = WorkerSessionsClient::new(channels.channel(&address).await.unwrap());

@@ -382,7 +382,11 @@ mod tests {
             let own = Identity::from_pem(issued.certificate.as_bytes(), issued.key.as_bytes()).unwrap();
             let tcp = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
             let address = tcp.local_addr().unwrap().to_string();
-            let mut listener = Listener::new(tcp, Some(ServerTls::asking(&own, &roots).unwrap()));
+            let mut listener = Listener::new(
+                tcp,
+                Some(ServerTls::asking(&own, &roots).unwrap()),
+                firesteel_security::Accounts::All,
+            );
             let server = tokio::spawn(async move {
                 // As a gRPC server, it speaks first.
                 let mut socket = listener.next().await.unwrap().unwrap();

@@ -216,6 +216,7 @@ async fn serve(scratch: &Path, logs: &BTreeMap<String, i64>, port: u16) -> Resul
         format!("--webui-port={port}"),
         "--history-max-days=36500".to_owned(),
         "--history-max-mib=1048576".to_owned(),
+        format!("--trust-accounts={}", std::env::var("FIRESTEEL_TRUST_ACCOUNTS").unwrap_or_default()),
     ];
     let started = OwnMaster::start(&data_dir, flags.map(Into::into).into()).await;
     started.map_err(|failure| failure.hint("--port names another port, and 0 any free one"))

@@ -31,6 +31,10 @@ pub struct GatewayFlags {
     /// The key of that certificate, in PEM
     #[arg(long, value_name = "FILE", requires = "tls_certificate")]
     tls_key: Option<PathBuf>,
+    /// Without security: other accounts of this machine that may use the port, with this account's rights. Names, ids,
+    /// ranges of ids, or all
+    #[arg(long, env = "FIRESTEEL_TRUST_ACCOUNTS", value_name = "ACCOUNT,…")]
+    trust_accounts: Option<String>,
     /// A setting for all applications that the gateway starts, whose users can read it; may be repeated
     #[arg(short, long, value_name = "KEY=VALUE")]
     conf: Vec<String>,
@@ -55,7 +59,13 @@ impl GatewayFlags {
             ))
             .hint("give --tls-certificate and --tls-key"));
         }
-        Ok(GatewayPort { host, port: self.port.unwrap_or(port), tls, ready_file: self.ready_file.clone() })
+        Ok(GatewayPort {
+            host,
+            port: self.port.unwrap_or(port),
+            tls,
+            trusted_accounts: (!has_security).then(|| self.trust_accounts.clone().unwrap_or_default()),
+            ready_file: self.ready_file.clone(),
+        })
     }
 }
 

@@ -1,5 +1,6 @@
 //! Whole clusters of the real programs, and what holds for the tree as a whole. One binary: each would link the same crates again.
 
+mod accounts;
 mod ailing;
 mod answers;
 mod architecture;

@@ -60,7 +60,7 @@ fn a_directory_that_workers_do_not_share_is_refused_before_any_work() {
 #[test]
 fn a_directory_is_put_into_place_by_the_user_who_has_written_it() {
     let is_root = rustix::process::geteuid().is_root();
-    let mut cluster = Cluster::start(0, 1);
+    let mut cluster = Cluster::start_replicated_with(1, 0, 1, &["--trust-accounts=700000-700009"]);
     cluster.open_to_others();
     cluster.worker_args = vec!["--executor-ports".to_owned(), "20000-29999".to_owned()];
     if is_root {

@@ -579,7 +579,11 @@ async fn strangers_are_refused_before_their_message_is_read() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let server = channel::server().add_service(bench.service.clone().server());
-    tokio::spawn(server.serve_with_incoming(channel::incoming(listener, None)));
+    tokio::spawn(server.serve_with_incoming(channel::incoming(
+        listener,
+        None,
+        firesteel_security::Accounts::own(),
+    )));
     let channel = channel::connect(&address, &Default::default()).await.unwrap();
     let discard = async |token, application: &str, bytes| {
         let message = v1::DiscardRequest {

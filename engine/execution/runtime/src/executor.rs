@@ -31,7 +31,7 @@ use firesteel_proto::v1::filters_server::FiltersServer;
 use firesteel_proto::v1::parcels_server::ParcelsServer;
 use firesteel_proto::v1::shuffle_server::ShuffleServer;
 use firesteel_proto::v1::tasks_server::TasksServer;
-use firesteel_security::{ApplicationSecurity, TlsError};
+use firesteel_security::{Accounts, ApplicationSecurity, TlsError};
 use firesteel_tuned::bounded::with_counted_repartitioning;
 use std::convert::Infallible;
 use std::fs::File;
@@ -226,7 +226,8 @@ async fn serve_tasks(
             .http2_max_header_list_size(MAX_HEADER_BYTES)
             .layer(here)
             .add_routes(routes)
-            .serve_with_incoming(firesteel_proto::channel::incoming(listener, tls.as_ref()))
+            // Each service asks for the application's token.
+            .serve_with_incoming(firesteel_proto::channel::incoming(listener, tls.as_ref(), Accounts::All))
             .await
             .map_err(io::Error::other)
     });

@@ -49,6 +49,10 @@ impl UserRange {
         self.first
     }
 
+    pub fn ids(self) -> std::ops::RangeInclusive<u32> {
+        self.first..=self.last
+    }
+
     /// All of them, beginning with one that depends on the application: where it is free, the application has the same user on every
     /// worker, and its executors can write to a shared directory together.
     fn from(self, application: &ApplicationId) -> impl Iterator<Item = u32> {
