@@ -7,6 +7,9 @@ use crate::{ApplicationKind, ApplicationSpec, Program, PySpark, nearest, pyspark
 /// The driver of a session listens there, below its scratch directory.
 pub const SOCKET: [&str; 2] = [".firesteel", "session"];
 
+/// The header by which an admin's call is another user's. Masters that do not know it take it for an unknown setting, and refuse it.
+pub const PROXY_USER: &str = "firesteel.proxy-user";
+
 const CLONE_MARK: u128 = 0xc10e_c10e;
 const CLONE_MARK_SHIFT: u32 = 96;
 /// The bits that a clone has in common with the session that began its application.
@@ -152,6 +155,7 @@ mod tests {
         for (builder, address, words) in [
             (None, Some(("qeue", "etl")), "did you mean queue?"),
             (None, Some(("sessionid", "1")), "did you mean session_id?"),
+            (None, Some((PROXY_USER, "bob")), "is not a setting"),
             (None, Some(("driver_memory", "much")), ";driver_memory in the address"),
             (Some(("firesteel.session.timout", "1h")), None, "did you mean firesteel.session.timeout?"),
         ] {

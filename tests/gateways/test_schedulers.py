@@ -66,6 +66,22 @@ def test_a_batch_runs_fails_and_is_killed(site):
     assert request(batches, Origin="http://elsewhere.example")[0] == 403
 
 
+def test_do_as_is_followed_or_refused(site):
+    site.secure("ann")
+    site.start_cluster()
+    batches = f"http://{site.daemon('submit', 'livy-server', '--port=0')['address']}/batches"
+
+    def code(token, method, body=None):
+        return request(f"{batches}?doAs=bob", method, body, Authorization=f"Bearer {site.token(token)}")[0]
+
+    batch = {"file": "/missing.py"}
+    assert code("ann", "POST", batch) == 403
+    assert code("admin", "POST", {**batch, "proxyUser": "ann"}) == 400
+    assert code("admin", "GET") == 403
+    assert code("admin", "POST", batch) == 201
+    assert [one["user"] for one in site.applications()] == ["bob"]
+
+
 def test_a_killed_spark_submit_takes_its_job_along_if_asked(site):
     site.start_cluster()
     directory = gate(site, "endless")

@@ -216,6 +216,33 @@ def test_tokens_decide_over_https(site):
     assert cursor.fetchall() == [("mine",)]
 
 
+def test_a_proxy_user_is_followed_for_admins_and_refused_for_others(site):
+    site.secure("ann", "bob")
+    site.start_cluster()
+    server = site.thrift_server("--hiveconf=hive.server2.transport.mode=http")
+
+    def log_in(token, query="", configuration=None):
+        transport = THttpClient(f"http://{server['address']}/cliservice/{query}")
+        login = base64.b64encode(f"superset:{site.token(token)}".encode()).decode()
+        transport.setCustomHeaders({"Authorization": f"Basic {login}"})
+        return hive.connect(thrift_transport=transport, configuration=configuration)
+
+    service = log_in("admin")
+    rows(service, "CREATE TABLE pay USING parquet AS SELECT 1 AS amount")
+    as_bob = {"hive.server2.proxy.user": "bob"}
+    for query, configuration in [("", as_bob), ("?doAs=bob", None)]:
+        bob = log_in("admin", query, configuration)
+        assert rows(bob, "SELECT current_user()") == [("bob",)]
+        with pytest.raises(exc.OperationalError, match="bob"):
+            rows(bob, "SELECT * FROM pay")
+        with pytest.raises(exc.OperationalError, match="ann may not act for another user"):
+            log_in("ann", query, configuration)
+
+    with pytest.raises(exc.OperationalError, match="several proxy users"):
+        log_in("admin", "?doAs=ann", as_bob)
+    assert rows(service, "SELECT * FROM pay") == [(1,)]
+
+
 def test_sparks_script_starts_it_and_only_on_loopback(shared):
     scripts = HERE.parents[1] / "scripts"
     env = {**shared.env, "FIRESTEEL_BIN_DIR": os.environ["FIRESTEEL_BIN_DIR"]}

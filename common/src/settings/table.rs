@@ -161,6 +161,8 @@ table! {
             "a notebook's session ends after so long without a call";
         SESSION_WAIT: Duration = TIME, Engine, "firesteel.session.waitTimeout", "2min",
             "how long a notebook's session waits for room for its driver, and each of its queries for an executor";
+        SESSION_PROXY: String = Type { words: "a user's name", example: "superset", ..TEXT }, Engine, "firesteel.session.proxy", "",
+            "the admin who may call a session in its user's name; the masters set it where that admin has begun the session";
         DYNAMIC: bool = FLAG, Engine, "firesteel.dynamicAllocation.enabled", "false",
             "executors follow the work; this and the next five may also begin with spark.";
         DYNAMIC_MIN: u32 = COUNT, Engine, "firesteel.dynamicAllocation.minExecutors", "0",

@@ -10,7 +10,7 @@ use crate::settings::parse_conf;
 use axum::body::Bytes;
 use axum::extract::{FromRequestParts, Path, Query, State};
 use axum::http::request::Parts;
-use axum::http::{StatusCode, header};
+use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
 use axum::{Json, Router};
@@ -18,7 +18,7 @@ use firesteel_common::settings::{Property, TIME_ZONE};
 use firesteel_proto::channel::bearer;
 use firesteel_proto::masters::{Leader, Masters};
 use firesteel_proto::v1::{self, ApplicationStatus, DeployMode, LogStream};
-use firesteel_security::{BasicLogin, GatewayListener, is_from_a_browser};
+use firesteel_security::{BasicLogin, GatewayListener, do_as, is_from_a_browser};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -101,6 +101,8 @@ struct Caller {
     gateway: Arc<Gateway>,
     /// Whom the caller claims to be. With security the masters go by the token.
     user: String,
+    /// Those of `?doAs=`.
+    proxy_users: Vec<String>,
     authorization: Option<MetadataValue<Ascii>>,
 }
 
@@ -122,10 +124,18 @@ impl FromRequestParts<Arc<Gateway>> for Caller {
             return Err(Refusal(StatusCode::UNAUTHORIZED, message.to_owned()));
         }
 
+        // The masters would show or kill whatever the token allows, and not only that user's batches.
+        let proxy_users = do_as(&parts.uri);
+        if gateway.has_security && !proxy_users.is_empty() && parts.method != Method::POST {
+            let message = "doAs is followed only when a batch is submitted; send other requests without it";
+            return Err(Refusal(StatusCode::FORBIDDEN, message.to_owned()));
+        }
+
         let user = login.map(|login| login.user).filter(|user| !user.is_empty());
         Ok(Self {
             gateway: Arc::clone(gateway),
             user: user.unwrap_or_else(|| "livy".to_owned()),
+            proxy_users,
             authorization,
         })
     }
@@ -235,7 +245,12 @@ async fn create(
 ) -> Result<Response, Refusal> {
     let invalid = |why: String| Refusal(StatusCode::BAD_REQUEST, why);
     let batch: BatchRequest = serde_json::from_slice(&body).map_err(|error| invalid(error.to_string()))?;
-    let proxy_user = batch.proxy_user.clone().filter(|user| !user.is_empty());
+    let mut named = batch.proxy_user.iter().chain(&caller.proxy_users).filter(|user| !user.is_empty());
+    let proxy_user = named.next().cloned();
+    if named.any(|other| Some(other) != proxy_user.as_ref()) {
+        return Err(invalid("proxyUser and doAs name different users".to_owned()));
+    }
+
     let spec = batch
         .specification(proxy_user.as_ref().unwrap_or(&caller.user), &gateway.defaults)
         .map_err(invalid)?;

@@ -157,6 +157,9 @@ print(spark.range(10**6).groupBy(F.col('id') % 1000).count().agg(F.sum('count'))
     assert_eq!(Kernel::start(&cluster, Some("operate")).run(&join), "5");
     let mut stranger = Kernel::start(&cluster, Some("admin"));
     stranger.assert_raises(&join, &["this session is not one of admin"]);
+    stranger.run(STOP);
+    let in_the_owners_name = join.replace("session_id=", "firesteel.proxy-user=operate;session_id=");
+    stranger.assert_raises(&in_the_owners_name, &["this session is not one of admin"]);
     let mut viewer = Kernel::start(&cluster, Some("view"));
     viewer.assert_raises(&join, &["takes somebody who may operate"]);
     let mut nobody = Kernel::start(&cluster, None);

@@ -140,6 +140,7 @@ pub struct RemoteSession {
     id: String,
     user: String,
     authorization: Option<MetadataValue<Ascii>>,
+    proxy_user: Option<MetadataValue<Ascii>>,
 }
 
 impl RemoteSession {
@@ -149,13 +150,30 @@ impl RemoteSession {
         let mut authorization =
             authorization.map_err(|_| RemoteError::new("28000", "the password is no token"))?;
         authorization.iter_mut().for_each(|value| value.set_sensitive(true));
-        Ok(Self { connections, id: uuid::Uuid::new_v4().to_string(), user: user.to_owned(), authorization })
+        Ok(Self {
+            connections,
+            id: uuid::Uuid::new_v4().to_string(),
+            user: user.to_owned(),
+            authorization,
+            proxy_user: None,
+        })
+    }
+
+    /// The session is that user's, if the masters let the token's owner act for others.
+    pub fn for_proxy_user(self, user: Option<&str>) -> Result<Self, RemoteError> {
+        let proxy_user = user.map(MetadataValue::try_from).transpose();
+        let proxy_user = proxy_user
+            .map_err(|_| RemoteError::new("28000", "the proxy user's name has a control character"))?;
+        Ok(Self { proxy_user, ..self })
     }
 
     fn request<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
         if let Some(value) = &self.authorization {
             request.metadata_mut().insert("authorization", value.clone());
+        }
+        if let Some(value) = &self.proxy_user {
+            request.metadata_mut().insert(firesteel_common::sessions::PROXY_USER, value.clone());
         }
         request
     }

@@ -8,7 +8,7 @@ use axum::body::to_bytes;
 use axum::extract::Request;
 use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use firesteel_security::{BasicLogin, Listener, is_from_a_browser};
+use firesteel_security::{BasicLogin, Listener, do_as, is_from_a_browser};
 use std::sync::Arc;
 
 const MEDIA_TYPE: &str = "application/x-thrift";
@@ -37,6 +37,7 @@ async fn answer(request: Request, path: &str, sessions: Arc<Sessions>) -> Respon
         }
         None => sessions.login("", ""),
     };
+    let login = login.acting_as(do_as(&parts.uri));
 
     let Ok(bytes) = to_bytes(body, CALL_BYTES_MAX).await else {
         return (StatusCode::PAYLOAD_TOO_LARGE, crate::wire::DecodeError::TooLarge.to_string())

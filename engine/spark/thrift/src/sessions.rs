@@ -6,7 +6,7 @@ use firesteel_common::Secret;
 use firesteel_common::pyspark::{HIVE_VARIABLES, hive_setting};
 use firesteel_spark_connect::client::{Connections, RemoteError, RemoteSession};
 use futures::future::join_all;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use uuid::Uuid;
@@ -19,12 +19,44 @@ const SESSIONS_PER_LOGIN_MAX: usize = 1_000;
 /// PyHive leaves operations open, so beyond this the oldest that has ended is closed.
 const OPERATIONS_PER_SESSION_MAX: usize = 256;
 const QUERY_TIMEOUT: &str = "spark.sql.thriftServer.queryTimeout";
+/// By these settings clients name the user for whom they connect.
+const PROXY_USER_KEYS: [&str; 3] =
+    ["hive.server2.proxy.user", "kyuubi.session.proxy.user", "impala.doas.user"];
 
 #[derive(Clone)]
 pub struct Login {
     user: String,
     /// `None` without security, where clients send anything as the password.
     token: Option<Secret>,
+    /// Whom the transport names as the proxy user. A session belongs to its login whatever these are.
+    proxy_users: Vec<String>,
+}
+
+impl Login {
+    pub fn acting_as(mut self, users: impl IntoIterator<Item = String>) -> Self {
+        self.proxy_users.extend(users);
+        self
+    }
+
+    /// `configuration` is what `OpenSession` carries.
+    fn proxy_user(&self, configuration: &[[&str; 2]]) -> Result<Option<String>, RemoteError> {
+        let is_proxy_key = |key: &str| {
+            let name = key.rsplit(':').next().unwrap_or(key);
+            PROXY_USER_KEYS.iter().any(|known| known.eq_ignore_ascii_case(name))
+        };
+        let set = configuration.iter().filter(|[key, _]| is_proxy_key(key)).map(|[_, name]| *name);
+        let named = set.chain(self.proxy_users.iter().map(String::as_str)).filter(|name| !name.is_empty());
+
+        match Vec::from_iter(BTreeSet::from_iter(named))[..] {
+            [] => Ok(None),
+            [name] => Ok(Some(name.to_owned())),
+            ref several => {
+                let message =
+                    format!("the connection names several proxy users: {}; name one", several.join(", "));
+                Err(RemoteError::new("28000", message))
+            }
+        }
+    }
 }
 
 impl PartialEq for Login {
@@ -126,12 +158,14 @@ fn setting_of(key: &str) -> String {
 
 /// The session that has begun a user's application. It runs nothing: connections get clones of it.
 type Parent = Arc<tokio::sync::Mutex<RemoteSession>>;
+/// A login, and its proxy user.
+type Owner = (Login, Option<String>);
 
 pub struct Sessions {
     pub has_security: bool,
     connections: Arc<Connections>,
     conf: Vec<(String, String)>,
-    parents: Mutex<Vec<(Login, Parent)>>,
+    parents: Mutex<Vec<(Owner, Parent)>>,
     open: Mutex<HashMap<Uuid, Arc<Session>>>,
 }
 
@@ -144,7 +178,8 @@ impl Sessions {
 
     pub fn login(&self, user: &str, password: &str) -> Login {
         let user = if user.is_empty() { "anonymous" } else { user };
-        Login { user: user.to_owned(), token: self.has_security.then(|| Secret::new(password.trim())) }
+        let token = self.has_security.then(|| Secret::new(password.trim()));
+        Login { user: user.to_owned(), token, proxy_users: Vec::new() }
     }
 
     pub async fn open(
@@ -161,7 +196,7 @@ impl Sessions {
         }
         let session = Arc::new(Session {
             id: Uuid::new_v4(),
-            remote: self.fork_parent(login).await?,
+            remote: self.fork_parent(&(login.clone(), login.proxy_user(configuration)?)).await?,
             login: login.clone(),
             ends_when_idle,
             last_call: Mutex::new(Instant::now()),
@@ -176,7 +211,8 @@ impl Sessions {
         Ok(session)
     }
 
-    async fn fork_parent(&self, login: &Login) -> Result<RemoteSession, RemoteError> {
+    async fn fork_parent(&self, owner: &Owner) -> Result<RemoteSession, RemoteError> {
+        let (login, proxy_user) = owner;
         if login.token.as_ref().is_some_and(|token| token.expose().is_empty()) {
             return Err(RemoteError::new(
                 "28000",
@@ -184,14 +220,17 @@ impl Sessions {
             ));
         }
         let token = login.token.as_ref().map(Secret::expose);
-        let new_parent = || RemoteSession::new(Arc::clone(&self.connections), &login.user, token);
+        let new_parent = || {
+            RemoteSession::new(Arc::clone(&self.connections), &login.user, token)?
+                .for_proxy_user(proxy_user.as_deref())
+        };
         let shared = {
             let mut parents = locked(&self.parents);
-            match parents.iter().find(|(known, _)| known == login) {
+            match parents.iter().find(|(known, _)| known == owner) {
                 Some((_, parent)) => Arc::clone(parent),
                 None => {
                     let parent = Parent::new(new_parent()?.into());
-                    parents.push((login.clone(), Arc::clone(&parent)));
+                    parents.push((owner.clone(), Arc::clone(&parent)));
                     parent
                 }
             }
@@ -209,7 +248,7 @@ impl Sessions {
             forked = fork(&parent).await;
         }
         if forked.is_err() {
-            locked(&self.parents).retain(|(known, _)| known != login);
+            locked(&self.parents).retain(|(known, _)| known != owner);
         }
         forked
     }

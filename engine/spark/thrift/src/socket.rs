@@ -114,7 +114,10 @@ impl Connection {
         let is_answer = matches!(self.socket.read_u8().await?, SASL_OK | SASL_COMPLETE);
         let text = String::from_utf8(self.frame(STRANGERS_BYTES_MAX).await?).unwrap_or_default();
         let login = match text.split('\0').collect::<Vec<_>>()[..] {
-            [_acting_as, user, password] if is_answer => sessions.login(user, password),
+            // Some clients repeat their own name as the one to act as.
+            [acting_as, user, password] if is_answer => {
+                sessions.login(user, password).acting_as((acting_as != user).then(|| acting_as.to_owned()))
+            }
             _ => return Err(Refusal::Login("the PLAIN login has no user and password")),
         };
         self.send(&[SASL_COMPLETE], &[]).await?;

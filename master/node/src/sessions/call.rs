@@ -2,17 +2,18 @@
 
 use super::head::{self, Head};
 use super::{SERVICE, unary};
-use crate::access::Principal;
-use crate::audit::By;
+use crate::access::{Access, Principal};
+use crate::audit::{Audit, By};
+use crate::cluster::status;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
-use firesteel_common::settings::Property;
+use firesteel_common::settings::{Property, SESSION_PROXY};
 use firesteel_common::{ApplicationSpec, sessions};
 use firesteel_proto::v1::{SessionCall, SessionConfigCall};
 use firesteel_security::Caller;
 use http::request::Parts;
-use tonic::Status;
+use tonic::{Code, Status};
 use uuid::Uuid;
 
 /// Only these begin a session. The others are about what one has done.
@@ -22,6 +23,8 @@ const BEGINNING: [&str; 6] =
 pub struct Call {
     pub session: Uuid,
     pub by: By,
+    /// The admin who calls in the name of `by`.
+    pub proxy: Option<By>,
     /// As the client spells it.
     session_id: String,
     parts: Parts,
@@ -41,7 +44,23 @@ impl Call {
             peer: parts.extensions.get::<Caller>().map(|caller| caller.address),
         };
         let by = by.called(&user.unwrap_or_default().id);
-        Ok((Self { session, by, session_id, parts, head }, body))
+        Ok((Self { session, by, proxy: None, session_id, parts, head }, body))
+    }
+
+    /// Makes it a call of the proxy user that it names, if it names one.
+    pub fn follow_proxy_user(&mut self, audit: &Audit) -> Result<(), Status> {
+        let named = self.parts.headers.remove(sessions::PROXY_USER);
+        let named = named.map(|name| String::from_utf8_lossy(name.as_bytes()).into_owned());
+        let Some(name) = named.filter(|name| name != self.by.name()) else { return Ok(()) };
+        if !self.by.principal.may(Access::Admin) {
+            let reason = format!("{} may not act for another user", self.by.name());
+            audit.refused(&self.by, "proxy", &name, &reason);
+            return Err(status(Code::PermissionDenied, reason, "a proxy user needs an admin's token"));
+        }
+
+        let user = By { principal: Principal { name, access: Access::Operate }, peer: self.by.peer };
+        self.proxy = Some(std::mem::replace(&mut self.by, user));
+        Ok(())
     }
 
     fn method(&self) -> &str {
@@ -67,7 +86,11 @@ impl Call {
             let address = address.collect::<Result<_, _>>()?;
             sessions::specification(&self.session.to_string(), self.by.name(), builder, address)
         };
-        specified().map(Some).map_err(|why| Status::invalid_argument(why.to_string()))
+        let mut spec = specified().map_err(|why| Status::invalid_argument(why.to_string()))?;
+        spec.conf.extend(
+            self.proxy.iter().map(|proxy| (SESSION_PROXY.about.name.to_owned(), proxy.name().to_owned())),
+        );
+        Ok(Some(spec))
     }
 
     /// What has ended, or never began, can be stopped without a complaint.

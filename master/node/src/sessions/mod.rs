@@ -19,6 +19,7 @@ use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use call::Call;
+use firesteel_common::settings::SESSION_PROXY;
 use firesteel_common::{ExecutorState, ProcessId, sessions};
 use firesteel_master_core::{Application, ClusterState};
 use firesteel_proto::channel;
@@ -100,18 +101,27 @@ async fn answer(State(relay): State<Relay>, request: Request) -> Response {
 
 impl Relay {
     async fn pass_on(&self, request: Request) -> Result<Response, Status> {
-        let (call, body) = Call::read(request).await?;
+        let (mut call, body) = Call::read(request).await?;
+        call.follow_proxy_user(self.cluster.audit())?;
         let mut published = self.cluster.published();
         if application(&self.cluster.state(), call.session, call.by.name()).is_none() {
             let start = call.specification().map_err(|why| fault::no_session(&why))?;
             leader::ask(&self.cluster, &call, start.as_ref()).await?;
+            if let Some(proxy) = call.proxy.as_ref().filter(|_| start.is_some()) {
+                self.cluster.audit().record(proxy, "proxy", call.by.name(), "ok");
+            }
         }
         loop {
             let state = published.borrow_and_update().state.clone();
             let Some(app) = application(&state, call.session, call.by.name()) else {
                 return call.without_session(fault::unknown(call.session));
             };
-            check_owner(&self.cluster, &call.by, app)?;
+            // In a user's name, an admin reaches only the sessions that were begun so.
+            let is_its_proxy = |proxy: &By| {
+                app.spec.conf.get(SESSION_PROXY.about.name).is_some_and(|name| name == proxy.name())
+            };
+            let caller = call.proxy.as_ref().filter(|proxy| !is_its_proxy(proxy)).unwrap_or(&call.by);
+            check_owner(&self.cluster, caller, app)?;
             if app.state.is_final() {
                 return call.without_session(fault::over(app));
             }
