@@ -159,7 +159,8 @@ impl Reporter {
     /// A line that stays.
     pub fn note(&self, line: &str) {
         // Nothing is owed to a standard error that is closed.
-        let print = || drop(writeln!(io::stderr(), "{line}"));
+        // In one write, or what the driver prints may come between the text and its end.
+        let print = || drop(io::stderr().write_all(format!("{line}\n").as_bytes()));
         match &self.sink {
             Sink::Quiet => {}
             Sink::Lines => print(),
