@@ -121,7 +121,14 @@ impl Daemon {
             storage = open()?;
         }
         // Before anything is written to the log: what broken uploads have left may have filled the disk.
-        let artifacts = Artifacts::open(&config.data_dir).await?;
+        let artifacts =
+            Artifacts::open(&config.data_dir).await?.encrypted(backup::encryption(security.as_ref()));
+        let earlier = artifacts.clone();
+        tokio::spawn(async move {
+            if let Err(error) = earlier.encrypt_earlier().await {
+                tracing::warn!(%error, "scripts and history records from before the storage key stay unencrypted");
+            }
+        });
         let member = storage.identity().map_err(OpenError::from)?;
         let address_file = AddressFile::of(&config.data_dir);
         let known = address_file.read();

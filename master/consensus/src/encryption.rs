@@ -34,6 +34,10 @@ impl Encryption {
         }))
     }
 
+    pub fn has_key(&self) -> bool {
+        self.0.is_some()
+    }
+
     /// The record opens only with the same `place`.
     pub fn seal(&self, place: &[u8], mut record: Vec<u8>) -> Vec<u8> {
         let Some(key) = &self.0 else { return record };

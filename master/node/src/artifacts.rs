@@ -1,5 +1,11 @@
 //! Scripts, programs and their files by the hash of their content, one file each.
 
+mod content;
+
+pub use content::{Content, is_damage};
+
+use crate::consensus::Encryption;
+use content::ContentWriter;
 use firesteel_common::hex;
 use firesteel_proto::channel::MAX_ARTIFACT_BYTES;
 use firesteel_proto::v1::DiskSpace;
@@ -11,7 +17,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 use tokio::fs::{self, File, OpenOptions};
-use tokio::io::AsyncWriteExt;
 use tokio::sync::Notify;
 
 /// An artifact without an application is kept so long: its submission may be on the way.
@@ -34,6 +39,7 @@ pub struct Artifacts {
     uploads: Arc<AtomicU64>,
     doubts: Arc<Doubts>,
     limits: Limits,
+    encryption: Encryption,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -97,7 +103,13 @@ impl Artifacts {
 
     pub async fn open_with(data_dir: &Path, limits: Limits) -> Result<Self, ArtifactError> {
         let dir = data_dir.join("artifacts");
-        let store = Self { dir: Arc::new(dir), uploads: Arc::default(), doubts: Arc::default(), limits };
+        let store = Self {
+            dir: Arc::new(dir),
+            uploads: Arc::default(),
+            doubts: Arc::default(),
+            limits,
+            encryption: Encryption::default(),
+        };
         fs::DirBuilder::new()
             .recursive(true)
             .mode(0o700)
@@ -111,6 +123,39 @@ impl Artifacts {
             }
         }
         Ok(store)
+    }
+
+    /// What is stored from now on is encrypted, if there is a key.
+    #[must_use]
+    pub fn encrypted(self, encryption: Encryption) -> Self {
+        Self { encryption, ..self }
+    }
+
+    /// Encrypts what was stored before. Readers find each file whole meanwhile.
+    pub async fn encrypt_earlier(&self) -> Result<(), ArtifactError> {
+        let mut entries = fs::read_dir(&*self.dir).await.map_err(|e| self.failed(e))?;
+        while self.encryption.has_key()
+            && let Some(entry) = entries.next_entry().await.map_err(|e| self.failed(e))?
+        {
+            let Some(name) = entry.file_name().into_string().ok().filter(|name| !name.starts_with('.'))
+            else {
+                continue;
+            };
+            let Some(mut plain) = self.read(&name).await?.filter(|content| !content.is_encrypted()) else {
+                continue;
+            };
+            let mut upload = self.upload().await?;
+            while let chunk = plain.next_chunk().await.map_err(|e| self.failed(e))?
+                && !chunk.is_empty()
+            {
+                upload.write(&chunk).await?;
+            }
+            match upload.finish_as(&name).await {
+                Err(ArtifactError::Hash { .. }) => self.doubt(&name),
+                stored => stored?,
+            }
+        }
+        Ok(())
     }
 
     fn failed(&self, source: io::Error) -> ArtifactError {
@@ -138,14 +183,14 @@ impl Artifacts {
     }
 
     /// `sha256` must have been checked by `firesteel_proto::convert::sha256`.
-    pub fn path(&self, sha256: &str) -> PathBuf {
+    fn path(&self, sha256: &str) -> PathBuf {
         self.dir.join(sha256)
     }
 
     /// `None` when there is no such artifact.
-    pub async fn read(&self, sha256: &str) -> Result<Option<File>, ArtifactError> {
+    pub async fn read(&self, sha256: &str) -> Result<Option<Content>, ArtifactError> {
         match File::open(self.path(sha256)).await {
-            Ok(file) => Ok(Some(file)),
+            Ok(file) => Content::open(file, &self.encryption).await.map(Some).map_err(|e| self.failed(e)),
             Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(e) => Err(self.failed(e)),
         }
@@ -192,10 +237,11 @@ impl Artifacts {
             .open(&path)
             .await
             .map_err(|e| self.failed(e))?;
+        let temporary = RemoveOnDrop(Some(path));
         Ok(Upload {
             store: self.clone(),
-            file,
-            temporary: RemoveOnDrop(Some(path)),
+            file: ContentWriter::begin(file, &self.encryption).await.map_err(|e| self.failed(e))?,
+            temporary,
             hash: Sha256::new(),
             bytes: 0,
             next_look: 0,
@@ -242,7 +288,7 @@ impl Artifacts {
 #[derive(Debug)]
 pub struct Upload {
     store: Artifacts,
-    file: File,
+    file: ContentWriter,
     temporary: RemoveOnDrop,
     hash: Sha256,
     bytes: u64,
@@ -274,7 +320,7 @@ impl Upload {
             self.next_look = self.bytes.saturating_add(LOOK_EVERY_BYTES);
         }
         self.hash.update(data);
-        self.file.write_all(data).await.map_err(|e| self.store.failed(e))
+        self.file.write(data).await.map_err(|e| self.store.failed(e))
     }
 
     /// As [`Upload::finish`], for one whose hash is known: what has another is thrown away.
@@ -295,8 +341,7 @@ impl Upload {
 
     async fn store_as(mut self, sha256: String) -> Result<(), ArtifactError> {
         let failed = |e| self.store.failed(e);
-        self.file.flush().await.map_err(failed)?;
-        self.file.sync_all().await.map_err(failed)?;
+        self.file.finish().await.map_err(failed)?;
         if let Some(temporary) = &self.temporary.0 {
             // Also over an equal file that is there already: its age starts anew, so that no sweep takes it now.
             fs::rename(temporary, self.store.path(&sha256)).await.map_err(failed)?;

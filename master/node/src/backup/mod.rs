@@ -8,9 +8,10 @@ mod restore;
 
 pub use restore::{RestoreError, Restored, Scheduled, restore};
 
+use crate::artifacts::is_damage;
 use crate::cluster::{Cluster, now_ms};
 use crate::consensus::{Encryption, Position};
-use crate::peers::artifacts::{next_chunk, obtain};
+use crate::peers::artifacts::obtain;
 use crate::services::artifact_status;
 use firesteel_proto::channel::CHUNK_BYTES;
 use firesteel_proto::v1::ArtifactChunk;
@@ -98,7 +99,11 @@ pub async fn send(cluster: Cluster, sender: Sender) -> Result<(), Status> {
     writer.entry(&Sha256::digest(&contents)).await?;
     for mut file in files {
         loop {
-            let chunk = next_chunk(&mut file).await?;
+            let chunk = match file.next_chunk().await {
+                // A restore finds the damage by the hash, and leaves out a history record that has it.
+                Err(error) if is_damage(&error) => Vec::new(),
+                chunk => chunk?,
+            };
             writer.frame(&chunk).await?;
             if chunk.is_empty() {
                 break;

@@ -128,12 +128,12 @@ pub async fn restore(
     let mut reader = FrameReader::open(backup, encryption.clone())?;
     let Contents { created_ms, position, artifacts, state, .. } = reader.contents()?;
 
-    let storage = Storage::open(data_dir)?.encrypted(encryption);
+    let storage = Storage::open(data_dir)?.encrypted(encryption.clone());
     if !matches!(storage.identity(), Ok(None)) {
         return Err(RestoreError::NotEmpty(data_dir.to_owned()));
     }
 
-    let store = Artifacts::open(data_dir).await?;
+    let store = Artifacts::open(data_dir).await?.encrypted(encryption);
     for sha256 in artifacts {
         let mut upload = store.upload().await?;
         while let Some(data) = reader.frame()? {

@@ -11,7 +11,7 @@ pub mod outputs;
 
 pub use events::{Details, MAX_RECORD_BYTES, compose};
 
-use crate::artifacts::Artifacts;
+use crate::artifacts::{Artifacts, is_damage};
 use crate::consumption::Consumption;
 use firesteel_common::hex;
 use firesteel_master_core::{Application, Record};
@@ -24,7 +24,6 @@ use sha2::{Digest, Sha256};
 use std::collections::VecDeque;
 use std::io::{self, Read, Write as _};
 use std::sync::{Arc, Mutex, PoisonError};
-use tokio::io::AsyncReadExt;
 
 /// What is kept in memory of the records that were read last. Pages of one application ask for the same again and again.
 const MAX_LOADED: usize = 32;
@@ -140,11 +139,14 @@ impl History {
 
     pub async fn read(&self, record: &Record) -> Result<Vec<u8>, HistoryError> {
         let file = self.artifacts.read(&record.sha256).await.map_err(|e| HistoryError::Io(e.to_string()))?;
-        let mut file = file.ok_or(HistoryError::Missing)?;
-        let mut packed = Vec::new();
         // What is longer is another file: its hash tells.
-        let read = (&mut file).take(record.bytes.saturating_add(1)).read_to_end(&mut packed).await;
-        read.map_err(|e| HistoryError::Io(e.to_string()))?;
+        let packed =
+            file.ok_or(HistoryError::Missing)?.read_to_end(record.bytes).await.map_err(
+                |e| match is_damage(&e) {
+                    true => HistoryError::Damaged("it cannot be decrypted".to_owned()),
+                    false => HistoryError::Io(e.to_string()),
+                },
+            )?;
         let expected = record.sha256.clone();
         off_the_async_threads(move || match sha256(&packed) == expected {
             true => Ok(packed),

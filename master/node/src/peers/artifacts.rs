@@ -4,7 +4,6 @@ use crate::cluster::Cluster;
 use crate::services::artifact_status;
 use firesteel_proto::{channel, v1};
 use std::time::Duration;
-use tokio::io::AsyncReadExt;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
@@ -76,7 +75,7 @@ async fn put(cluster: &Cluster, id: u64, sha256: &str) -> Result<(), Status> {
         // What the other side cannot be told any more, its answer says.
         let _ = parts.send(part(Kind::Head(head))).await;
         loop {
-            let data = next_chunk(&mut file).await.map_err(|e| Status::internal(e.to_string()))?;
+            let data = file.next_chunk().await.map_err(|e| Status::internal(e.to_string()))?;
             if data.is_empty() || parts.send(part(Kind::Data(data))).await.is_err() {
                 drop(parts);
                 return Ok(());
@@ -90,13 +89,6 @@ async fn put(cluster: &Cluster, id: u64, sha256: &str) -> Result<(), Status> {
         answer = asking => answer,
         Err(status) = sending => Err(status),
     }
-}
-
-/// The next piece of a file that travels in messages; empty at its end.
-pub async fn next_chunk(file: &mut tokio::fs::File) -> std::io::Result<Vec<u8>> {
-    let mut data = Vec::with_capacity(channel::CHUNK_BYTES);
-    file.take(channel::CHUNK_BYTES as u64).read_to_end(&mut data).await?;
-    Ok(data)
 }
 
 /// Makes sure that the artifact is here, and stays for whoever is about to name it; asks every other member for one that is not

@@ -286,7 +286,7 @@ impl Peers for PeersService {
     }
 }
 
-async fn open(artifacts: &Artifacts, sha256: &str) -> Result<tokio::fs::File, Status> {
+async fn open(artifacts: &Artifacts, sha256: &str) -> Result<crate::artifacts::Content, Status> {
     let file = artifacts.read(sha256).await.map_err(artifact_status)?;
     file.ok_or_else(|| Status::not_found(format!("there is no artifact {sha256} on this master")))
 }

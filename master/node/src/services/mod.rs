@@ -14,8 +14,8 @@ pub mod workers;
 pub use client::{UPLOAD_IDLE, artifact_status};
 pub use fleet::info as worker_info;
 
+use crate::artifacts::Content;
 use crate::cluster::Cluster;
-use crate::peers::artifacts::next_chunk;
 use firesteel_proto::{channel, v1};
 use std::future::Future;
 use std::time::Duration;
@@ -100,10 +100,11 @@ where
 }
 
 /// A file in pieces.
-pub fn send_file(cluster: &Cluster, mut file: tokio::fs::File) -> Answers<v1::ArtifactChunk> {
+pub fn send_file(cluster: &Cluster, mut file: Content) -> Answers<v1::ArtifactChunk> {
     stream(cluster, |sender| async move {
         loop {
-            let data = next_chunk(&mut file)
+            let data = file
+                .next_chunk()
                 .await
                 .map_err(|e| Status::internal(format!("cannot read the artifact: {e}")))?;
             if data.is_empty() {

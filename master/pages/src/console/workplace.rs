@@ -114,7 +114,8 @@ pub async fn script(view: &View, app: &Application, reader: &str, progress: &Pro
         return run.script.clone();
     }
     if let Some(cluster) = view.cluster.as_ref().filter(|_| app.spec.user == reader)
-        && let Ok(text) = tokio::fs::read_to_string(cluster.artifacts().path(&app.spec.artifact)).await
+        && let Ok(Some(content)) = cluster.artifacts().read(&app.spec.artifact).await
+        && let Ok(Ok(text)) = content.read_to_end(u64::MAX).await.map(String::from_utf8)
     {
         return redacted(typed_in_console(&text).unwrap_or(&text)).into_owned();
     }

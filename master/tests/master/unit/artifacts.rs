@@ -1,15 +1,20 @@
+use firesteel_common::Secret;
 use firesteel_master::artifacts::*;
+use firesteel_master::consensus::Encryption;
 use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::SystemTime;
-use tokio::io::AsyncReadExt;
 
 const ABC: &str = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
 
 async fn has(store: &Artifacts, sha256: &str) -> bool {
     store.read(sha256).await.unwrap().is_some()
+}
+
+async fn content(store: &Artifacts, sha256: &str) -> io::Result<Vec<u8>> {
+    store.read(sha256).await.unwrap().unwrap().read_to_end(u64::MAX).await
 }
 
 async fn store_abc(store: &Artifacts) -> String {
@@ -29,14 +34,50 @@ async fn an_artifact_is_stored_once_under_its_hash_and_is_private() {
     assert!(store.read(ABC).await.unwrap().is_none());
     assert_eq!(store_abc(&store).await, ABC);
     assert_eq!(store_abc(&store).await, ABC, "twice is harmless");
-    let mut text = String::new();
-    store.read(ABC).await.unwrap().unwrap().read_to_string(&mut text).await.unwrap();
-    assert_eq!(text, "abc");
+    assert_eq!(content(&store, ABC).await.unwrap(), b"abc");
     let artifacts = dir.path().join("artifacts");
     let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
     assert_eq!(mode(&artifacts), 0o700);
     assert_eq!(mode(&artifacts.join(ABC)), 0o600);
     assert_eq!(std::fs::read_dir(artifacts).unwrap().count(), 1);
+}
+
+#[tokio::test]
+async fn with_a_storage_key_no_artifact_is_plain_on_the_disk() {
+    let dir = tempfile::tempdir().unwrap();
+    let script = b"password = 'hunter2'\n".repeat(200_000);
+    let plain = Artifacts::open(dir.path()).await.unwrap();
+    let mut upload = plain.upload().await.unwrap();
+    upload.write(&script).await.unwrap();
+    let (earlier, _) = upload.finish().await.unwrap();
+
+    let store = plain.encrypted(Encryption::new(Some(&Secret::new("key"))));
+    assert!(content(&store, &earlier).await.unwrap() == script, "what is from before the key opens");
+    store.encrypt_earlier().await.unwrap();
+    assert_eq!(store_abc(&store).await, ABC);
+
+    let file = |sha256: &str| dir.path().join("artifacts").join(sha256);
+    assert!(!String::from_utf8_lossy(&std::fs::read(file(&earlier)).unwrap()).contains("hunter2"));
+    assert_ne!(std::fs::read(file(ABC)).unwrap(), b"abc");
+    assert!(content(&store, &earlier).await.unwrap() == script);
+    assert_eq!(content(&store, ABC).await.unwrap(), b"abc");
+}
+
+#[tokio::test]
+async fn an_encrypted_artifact_that_was_changed_or_cut_is_damaged() {
+    let dir = tempfile::tempdir().unwrap();
+    let store =
+        Artifacts::open(dir.path()).await.unwrap().encrypted(Encryption::new(Some(&Secret::new("key"))));
+    store_abc(&store).await;
+    let file = dir.path().join("artifacts").join(ABC);
+    let whole = std::fs::read(&file).unwrap();
+
+    let mut changed = whole.clone();
+    *changed.last_mut().unwrap() ^= 1;
+    for damaged in [&changed, &whole[..whole.len() - 1], &whole[..whole.len() - 40]] {
+        std::fs::write(&file, damaged).unwrap();
+        assert!(is_damage(&content(&store, ABC).await.unwrap_err()));
+    }
 }
 
 #[tokio::test]
