@@ -7,7 +7,7 @@ use crate::{ApplicationKind, ApplicationSpec, Program, PySpark, nearest, pyspark
 /// The driver of a session listens there, below its scratch directory.
 pub const SOCKET: [&str; 2] = [".firesteel", "session"];
 
-/// The header by which an admin's call is another user's. Masters that do not know it take it for an unknown setting, and refuse it.
+/// The header by which an admin's call is another user's. Masters that do not know it refuse a session with it, as an unknown setting.
 pub const PROXY_USER: &str = "firesteel.proxy-user";
 
 const CLONE_MARK: u128 = 0xc10e_c10e;

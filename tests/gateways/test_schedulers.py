@@ -71,15 +71,18 @@ def test_do_as_is_followed_or_refused(site):
     site.start_cluster()
     batches = f"http://{site.daemon('submit', 'livy-server', '--port=0')['address']}/batches"
 
-    def code(token, method, body=None):
-        return request(f"{batches}?doAs=bob", method, body, Authorization=f"Bearer {site.token(token)}")[0]
+    def code(token, method, body=None, path="?doAs=bob"):
+        return request(f"{batches}{path}", method, body, Authorization=f"Bearer {site.token(token)}")[0]
 
     batch = {"file": "/missing.py"}
     assert code("ann", "POST", batch) == 403
     assert code("admin", "POST", {**batch, "proxyUser": "ann"}) == 400
-    assert code("admin", "GET") == 403
     assert code("admin", "POST", batch) == 201
     assert [one["user"] for one in site.applications()] == ["bob"]
+
+    assert [code(token, "GET") for token in ("admin", "ann")] == [200, 403]
+    number = request(batches, Authorization=f"Bearer {site.token('admin')}")[1]["sessions"][0]["id"]
+    assert [code("admin", "GET", path=f"/{number}/log?doAs={user}") for user in ("bob", "ann")] == [200, 403]
 
 
 def test_a_killed_spark_submit_takes_its_job_along_if_asked(site):

@@ -2,6 +2,9 @@
 
 pub use firesteel_security::Access;
 
+use crate::cluster::status;
+use tonic::{Code, Status};
+
 /// Whoever is behind a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Principal {
@@ -23,5 +26,37 @@ impl Principal {
 
     pub fn may(&self, access: Access) -> bool {
         self.access >= access
+    }
+
+    /// The proxy user as whom an admin makes a call that takes `wanted`. Such a user may operate, and no more.
+    pub fn acting_for(&self, name: &str, wanted: Access) -> Result<Self, Status> {
+        let user = Self { name: name.to_owned(), access: Access::Operate };
+        if self.may(Access::Admin) && user.may(wanted) {
+            return Ok(user);
+        }
+        Err(status(
+            Code::PermissionDenied,
+            format!("{} may not act for another user here", self.name),
+            "a proxy user needs an admin's token, and has no admin's rights",
+        ))
+    }
+}
+
+/// An extension of a request: the admin who makes it for its [`Principal`].
+#[derive(Debug, Clone)]
+pub struct Proxy(pub Principal);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_admin_acts_for_another_user_who_is_no_admin() {
+        let acting =
+            |access, wanted| Principal { name: "superset".to_owned(), access }.acting_for("bob", wanted).ok();
+        let bob = Principal { name: "bob".to_owned(), access: Access::Operate };
+        assert_eq!(acting(Access::Admin, Access::Operate), Some(bob));
+        assert_eq!(acting(Access::Admin, Access::Admin), None);
+        assert_eq!(acting(Access::Operate, Access::View), None);
     }
 }

@@ -96,10 +96,11 @@ pub async fn submit_for(
     key: String,
     ticket: u64,
 ) -> Result<Submitted, Status> {
-    if cluster.security().is_some() && spec.user != by.name() && !by.principal.may(Access::Admin) {
-        let message = format!("{} may not submit for another user", by.name());
-        cluster.audit().refused(by, "submit", &spec.name, &message);
-        return Err(status(Code::PermissionDenied, message, "a proxy user needs an admin's token"));
+    if cluster.security().is_some() && spec.user != by.name() {
+        let refused =
+            |_: &Status| cluster.audit().refused(by, "proxy", &spec.user, "that takes an admin's token");
+        by.principal.acting_for(&spec.user, Access::Operate).inspect_err(refused)?;
+        cluster.audit().record(by, "proxy", &spec.user, "ok");
     }
     submit_audited(cluster, by, spec, key, ticket).await
 }

@@ -14,6 +14,7 @@ use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
 use axum::{Json, Router};
+use firesteel_common::sessions::PROXY_USER;
 use firesteel_common::settings::{Property, TIME_ZONE};
 use firesteel_proto::channel::bearer;
 use firesteel_proto::masters::{Leader, Masters};
@@ -103,6 +104,7 @@ struct Caller {
     user: String,
     /// Those of `?doAs=`.
     proxy_users: Vec<String>,
+    proxy_header: Option<MetadataValue<Ascii>>,
     authorization: Option<MetadataValue<Ascii>>,
 }
 
@@ -124,18 +126,21 @@ impl FromRequestParts<Arc<Gateway>> for Caller {
             return Err(Refusal(StatusCode::UNAUTHORIZED, message.to_owned()));
         }
 
-        // The masters would show or kill whatever the token allows, and not only that user's batches.
         let proxy_users = do_as(&parts.uri);
-        if gateway.has_security && !proxy_users.is_empty() && parts.method != Method::POST {
-            let message = "doAs is followed only when a batch is submitted; send other requests without it";
-            return Err(Refusal(StatusCode::FORBIDDEN, message.to_owned()));
-        }
+        let proxy_header = match &proxy_users[..] {
+            // A submission names its user itself.
+            _ if !gateway.has_security || parts.method == Method::POST => None,
+            [] => None,
+            [name] if let Ok(name) = name.parse() => Some(name),
+            _ => return Err(Refusal(StatusCode::BAD_REQUEST, "doAs takes the name of one user".to_owned())),
+        };
 
         let user = login.map(|login| login.user).filter(|user| !user.is_empty());
         Ok(Self {
             gateway: Arc::clone(gateway),
             user: user.unwrap_or_else(|| "livy".to_owned()),
             proxy_users,
+            proxy_header,
             authorization,
         })
     }
@@ -144,8 +149,10 @@ impl FromRequestParts<Arc<Gateway>> for Caller {
 impl Caller {
     fn request<T>(&self, message: T) -> tonic::Request<T> {
         let mut request = tonic::Request::new(message);
-        if let Some(value) = &self.authorization {
-            request.metadata_mut().insert("authorization", value.clone());
+        for (name, value) in [("authorization", &self.authorization), (PROXY_USER, &self.proxy_header)] {
+            if let Some(value) = value {
+                request.metadata_mut().insert(name, value.clone());
+            }
         }
         request
     }

@@ -1,7 +1,7 @@
 //! Who may call what on the port for submit, workers and drivers. Decided before a call reaches its service.
 
 use super::unproven::Unproven;
-use crate::access::{Access, Principal};
+use crate::access::{Access, Principal, Proxy};
 use crate::audit::{Audit, By};
 use crate::cluster::{Cluster, status};
 use crate::lapse::{LastWord, lapse, until};
@@ -10,6 +10,7 @@ use axum::http::HeaderMap;
 use axum::middleware::Next;
 use axum::response::Response;
 use firesteel_common::Secret;
+use firesteel_common::sessions::PROXY_USER;
 use firesteel_proto::channel::bearer;
 use firesteel_security::{Caller, Tokens};
 use http_body::Frame;
@@ -211,6 +212,15 @@ pub async fn admit(State(gate): State<Gate>, mut request: Request, next: Next) -
         Ok(Some(admitted)) => {
             let by = by(admitted.principal.clone());
             request.extensions_mut().insert(admitted.principal.clone());
+            if let Err(status) = follow_proxy_user(&mut request, &admitted) {
+                gate.audit.refused(
+                    &by,
+                    "proxy",
+                    method(&request),
+                    status.message().lines().next().unwrap_or_default(),
+                );
+                return status.into_http();
+            }
             let method = method(&request).to_owned();
             let lapsed = || gate.lapsed(&admitted, by.clone(), &method);
             if let Some(lapsed) = lapsed() {
@@ -230,6 +240,17 @@ pub async fn admit(State(gate): State<Gate>, mut request: Request, next: Next) -
             refused.status.into_http()
         }
     }
+}
+
+/// Makes it a call of the proxy user that it names, if it names one. The header stays, for a relay to the leader.
+fn follow_proxy_user(request: &mut Request, admitted: &Admitted) -> Result<(), Status> {
+    let named = request.headers().get(PROXY_USER);
+    let named = named.map(|name| String::from_utf8_lossy(name.as_bytes()).into_owned());
+    if let Some(name) = named.filter(|name| *name != admitted.principal.name) {
+        request.extensions_mut().insert(admitted.principal.acting_for(&name, admitted.wanted)?);
+        request.extensions_mut().insert(Proxy(admitted.principal.clone()));
+    }
+    Ok(())
 }
 
 pub fn method(request: &Request) -> &str {

@@ -2,9 +2,8 @@
 
 use super::head::{self, Head};
 use super::{SERVICE, unary};
-use crate::access::{Access, Principal};
-use crate::audit::{Audit, By};
-use crate::cluster::status;
+use crate::access::{Principal, Proxy};
+use crate::audit::By;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
@@ -13,7 +12,7 @@ use firesteel_common::{ApplicationSpec, sessions};
 use firesteel_proto::v1::{SessionCall, SessionConfigCall};
 use firesteel_security::Caller;
 use http::request::Parts;
-use tonic::{Code, Status};
+use tonic::Status;
 use uuid::Uuid;
 
 /// Only these begin a session. The others are about what one has done.
@@ -34,33 +33,22 @@ pub struct Call {
 impl Call {
     pub async fn read(request: Request) -> Result<(Self, Body), Status> {
         let (head, request) = head::read(request).await?;
-        let (parts, body) = request.into_parts();
+        let (mut parts, body) = request.into_parts();
+        parts.headers.remove(sessions::PROXY_USER);
         let SessionCall { session_id, user } = head.fields();
         let session = Uuid::try_parse(&session_id).map_err(|_| {
             Status::invalid_argument("[INVALID_HANDLE.FORMAT] a session's id has to be a UUID")
         })?;
-        let by = By {
-            principal: parts.extensions.get::<Principal>().cloned().unwrap_or_else(Principal::nobody),
-            peer: parts.extensions.get::<Caller>().map(|caller| caller.address),
-        };
-        let by = by.called(&user.unwrap_or_default().id);
-        Ok((Self { session, by, proxy: None, session_id, parts, head }, body))
-    }
-
-    /// Makes it a call of the proxy user that it names, if it names one.
-    pub fn follow_proxy_user(&mut self, audit: &Audit) -> Result<(), Status> {
-        let named = self.parts.headers.remove(sessions::PROXY_USER);
-        let named = named.map(|name| String::from_utf8_lossy(name.as_bytes()).into_owned());
-        let Some(name) = named.filter(|name| name != self.by.name()) else { return Ok(()) };
-        if !self.by.principal.may(Access::Admin) {
-            let reason = format!("{} may not act for another user", self.by.name());
-            audit.refused(&self.by, "proxy", &name, &reason);
-            return Err(status(Code::PermissionDenied, reason, "a proxy user needs an admin's token"));
-        }
-
-        let user = By { principal: Principal { name, access: Access::Operate }, peer: self.by.peer };
-        self.proxy = Some(std::mem::replace(&mut self.by, user));
-        Ok(())
+        let peer = parts.extensions.get::<Caller>().map(|caller| caller.address);
+        let claimed = user.unwrap_or_default().id;
+        let called = |principal: &Principal| By { principal: principal.clone(), peer }.called(&claimed);
+        let by = parts.extensions.get().map_or_else(By::nobody, called);
+        let proxy = parts
+            .extensions
+            .get()
+            .map(|Proxy(admin)| called(admin))
+            .filter(|proxy| proxy.name() != by.name());
+        Ok((Self { session, by, proxy, session_id, parts, head }, body))
     }
 
     fn method(&self) -> &str {

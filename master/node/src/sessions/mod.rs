@@ -101,8 +101,7 @@ async fn answer(State(relay): State<Relay>, request: Request) -> Response {
 
 impl Relay {
     async fn pass_on(&self, request: Request) -> Result<Response, Status> {
-        let (mut call, body) = Call::read(request).await?;
-        call.follow_proxy_user(self.cluster.audit())?;
+        let (call, body) = Call::read(request).await?;
         let mut published = self.cluster.published();
         if application(&self.cluster.state(), call.session, call.by.name()).is_none() {
             let start = call.specification().map_err(|why| fault::no_session(&why))?;
