@@ -95,7 +95,7 @@ pub fn run(tool: Tool) -> Result<(), InitError> {
         Tool::Token(TokenTool::Revoke { dir, name }) => {
             let change = firesteel_security::revoke_token(&dir, &name)?;
             format!(
-                "{name} has no token any more; their schedules, syncs and applications go on\n{}",
+                "{name} has no token any more; what runs for them goes on, and nothing else of theirs starts\n{}",
                 to_copy(&change)
             )
         }

@@ -1,6 +1,7 @@
 //! The tokens of people: of each, only its hash, with a name, what it lets do, and until when.
 //!
-//! One line each: `NAME ACCESS SHA256 [UNTIL]`, UNTIL in seconds since 1970. The file is read again when it has changed.
+//! One line each: `NAME ACCESS SHA256 [UNTIL]`, UNTIL in seconds since 1970. A revoked token stays, with UNTIL 0, so that masters
+//! can tell its user from one who has never had a token, as a proxy user. The file is read again when it has changed.
 
 use crate::access::Access;
 use firesteel_common::{Secret, hex};
@@ -22,6 +23,14 @@ pub struct User {
     pub access: Access,
     /// Seconds since 1970.
     pub until: Option<u64>,
+}
+
+impl User {
+    pub(crate) const REVOKED: Option<u64> = Some(0);
+
+    pub(crate) fn is_revoked(&self) -> bool {
+        self.until == Self::REVOKED
+    }
 }
 
 /// One line of the file.
@@ -162,6 +171,13 @@ impl Tokens {
         self.entries().is_ok_and(|entries| entries.iter().any(|entry| counts(&entry.user)))
     }
 
+    /// Whether this user has had tokens, and all were revoked.
+    pub fn is_revoked(&self, name: &str) -> bool {
+        let entries = self.entries().unwrap_or_default();
+        let mut own = entries.iter().filter(|entry| entry.user.name == name).peekable();
+        own.peek().is_some() && own.all(|entry| entry.user.is_revoked())
+    }
+
     fn check_at(&self, token: &str, now: u64) -> Result<User, Denied> {
         let guess = token_hash(token);
         let mut found = None;
@@ -170,7 +186,7 @@ impl Tokens {
                 found = Some(entry.user.clone());
             }
         }
-        match found {
+        match found.filter(|user| !user.is_revoked()) {
             None => Err(Denied::Unknown),
             Some(user) if user.until.is_some_and(|until| until <= now) => Err(Denied::Expired(user.name)),
             Some(user) => Ok(user),

@@ -43,7 +43,9 @@ pub async fn run(cluster: Cluster) {
                 log_overdue(command);
             }
             let Round { grants, look_again_ms, .. } = schedule(&now.state, clock.now_ms);
-            plan.extend(grants);
+            let is_revoked =
+                |user: &str| cluster.security().is_some_and(|security| security.tokens.is_revoked(user));
+            plan.extend(grants.into_iter().map(|grant| unless_revoked(grant, &now.state, is_revoked)));
             if !plan.is_empty() {
                 if propose(&cluster, plan).await {
                     continue;
@@ -72,6 +74,17 @@ pub async fn run(cluster: Cluster) {
             } => {}
         }
     }
+}
+
+/// Nothing starts under a revoked token. Its application ends only now, so that a token can be replaced while that waits.
+fn unless_revoked(grant: Command, state: &ClusterState, is_revoked: impl Fn(&str) -> bool) -> Command {
+    if let Command::GrantDriver { application, at_ms, .. } = &grant
+        && let Some(app) = state.application(application).filter(|app| is_revoked(&app.spec.user))
+    {
+        let by = format!("the masters, because the token of {} is revoked", app.spec.user);
+        return Command::KillApplication { application: app.id.clone(), by, at_ms: *at_ms };
+    }
+    grant
 }
 
 /// Whether the state has moved on, so that a new look makes sense at once.

@@ -168,6 +168,7 @@ pub fn add_token(dir: &Path, user: User) -> Result<TokenChange, InitError> {
     let token = new_token().map_err(InitError::Random)?;
     let name = user.name.clone();
     let changed = change_tokens(dir, |entries| {
+        entries.retain(|entry| entry.user.name != name || !entry.user.is_revoked());
         if entries.iter().any(|entry| entry.user.name == name) {
             return Err(InitError::HasToken(name.clone()));
         }
@@ -199,9 +200,10 @@ pub fn add_token_by_hash(dir: &Path, user: User, hash: &str) -> Result<(), InitE
 pub fn revoke_token(dir: &Path, name: &str) -> Result<TokenChange, InitError> {
     let mut any = false;
     let changed = change_tokens(dir, |entries| {
-        let before = entries.len();
-        entries.retain(|entry| entry.user.name != name);
-        any |= entries.len() < before;
+        for entry in entries.iter_mut().filter(|entry| entry.user.name == name && !entry.user.is_revoked()) {
+            entry.user.until = User::REVOKED;
+            any = true;
+        }
         Ok(())
     })?;
     if !any {
@@ -227,7 +229,11 @@ fn change_tokens(
 
 /// Everybody with a token, from a directory that [`init`] has made.
 pub fn list_tokens(dir: &Path) -> Result<Vec<User>, InitError> {
-    Ok(tokens::read(&dir.join(MASTER).join(TOKENS))?.into_iter().map(|entry| entry.user).collect())
+    Ok(tokens::read(&dir.join(MASTER).join(TOKENS))?
+        .into_iter()
+        .map(|entry| entry.user)
+        .filter(|user| !user.is_revoked())
+        .collect())
 }
 
 fn write_authorities(dir: &Path, masters: &str, workers: &str) -> Result<(), InitError> {
@@ -328,6 +334,13 @@ mod tests {
         revoke_token(dir, "ana").unwrap();
         assert!(master.tokens.check(token.expose()).is_err());
         assert!(matches!(revoke_token(dir, "ana"), Err(InitError::NoToken(_))));
+        assert_eq!(
+            ["ana", "view", "nobody"].map(|name| master.tokens.is_revoked(name)),
+            [true, false, false]
+        );
+        assert_eq!(list_tokens(dir).unwrap().len(), 3);
+        add_token(dir, User { name: "ana".into(), access: Access::View, until: None }).unwrap();
+        assert!(!master.tokens.is_revoked("ana") && master.tokens.check(token.expose()).is_err());
     }
 
     #[test]
