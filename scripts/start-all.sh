@@ -64,10 +64,6 @@ done
 options=()
 if [ -n "$security_dir" ] && [ -d "$security_dir/master" ]; then
     options=(--security-dir "$security_dir/master")
-    # Applications have this user, and must not read the authorities' keys or anybody's token.
-    for role in authority admin operate view; do
-        [ ! -d "$security_dir/$role" ] || arguments+=(--hide "$(absolute "$security_dir/$role")")
-    done
     arguments+=(--security-dir "$security_dir/worker")
 elif [ -n "$security_dir" ]; then
     # The worker's own; the master's comes from the environment.

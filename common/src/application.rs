@@ -225,6 +225,11 @@ impl ApplicationSpec {
         }
     }
 
+    /// Whether our own engine plans its queries, where its user cannot change that: on a worker.
+    pub fn has_trusted_driver(&self) -> bool {
+        self.deploy_mode == DeployMode::Cluster && self.kind.needs_executors() && !self.runs_on_spark()
+    }
+
     /// The hashes of everything that is shipped with it; none in client mode.
     pub fn artifacts(&self) -> impl Iterator<Item = &str> {
         let files = self.program().map_or(&[][..], |program| &program.files);

@@ -1,4 +1,4 @@
-//! Owners and grants in the cluster's warehouse. Drivers check statements by them, and workers arrange sandboxes.
+//! Owners and grants in the cluster's warehouse, by which the engine checks statements and the files that it opens.
 
 use crate::sync::EVERYBODY;
 use serde::{Deserialize, Serialize};
@@ -77,6 +77,9 @@ pub struct ApplicationUser {
     pub is_admin: bool,
     /// The cluster's warehouse, if its owners and grants count.
     pub guarded_warehouse: Option<String>,
+    /// Whether the application's engine gets that warehouse's files: see [`crate::ApplicationSpec::has_trusted_driver`].
+    #[serde(default)]
+    pub is_trusted: bool,
 }
 
 impl ApplicationUser {

@@ -5,6 +5,9 @@
 //! Contract with `firesteel-engine {driver,executor} --launch-fd N [--ready-fd M] LABEL`: the document is read from `N` to
 //! its end; an executor that listens writes `HOST:PORT\n` to `M` and closes it. LABEL is for people who run `ps`.
 //!
+//! An engine that a worker trusts with a guarded warehouse also gets `--private-dir DIR` and [`RULESET_FDS`]. It is a flag so that an
+//! engine which would not confine users' code does not start.
+//!
 //! A program finds the number of its descriptor, and what is no secret, in its environment ([`ProgramEnvironment`]).
 
 use crate::grants::ApplicationUser;
@@ -12,6 +15,9 @@ use crate::{ApplicationId, ExecutorId, OutputFormat, PortRange, Secret, WorkerId
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+
+/// Two rulesets of Landlock: for the engine's ordinary threads, and for users' code and the paths that users name.
+pub const RULESET_FDS: [i32; 2] = [5, 6];
 
 /// The authorities of a cluster with security, as certificates in PEM: whom an application's processes take for a master or a
 /// worker. No secret.
@@ -199,6 +205,9 @@ pub struct ExecutorLaunch {
     /// The worker's Python, and the version of its PySpark, which may be empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub python: Option<(PathBuf, String)>,
+    /// `None` in local mode.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<ApplicationUser>,
     /// Where the cluster has security: everything of the application speaks TLS then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub authorities: Option<Authorities>,

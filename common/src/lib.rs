@@ -33,6 +33,7 @@ pub mod pyspark;
 pub mod queues;
 pub mod real_spark;
 mod redaction;
+pub mod remote_client;
 mod resources;
 mod secret;
 pub mod sessions;
@@ -59,7 +60,7 @@ pub use hint::{split_hint, with_hint};
 pub use ids::{ApplicationId, Epoch, ExecutorId, InvalidId, ProcessId, WorkerId};
 pub use launch::{
     Authorities, DriverLaunch, ExecutorLaunch, PROGRAM_ENVIRONMENT, ProgramEnvironment, ProgramLaunch,
-    ShuffleLaunch,
+    RULESET_FDS, ShuffleLaunch,
 };
 pub use launch::{GatewayPort, OnWorker, PythonLaunch, ThriftLaunch};
 pub use master_url::{DEFAULT_MASTER_PORT, InvalidMasterUrl, MasterUrl};

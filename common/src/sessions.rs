@@ -4,8 +4,13 @@ use crate::settings::{self, About, InvalidSetting, Property, Reader};
 use crate::submission::{InvalidSubmission, Submission};
 use crate::{ApplicationKind, ApplicationSpec, Program, PySpark, nearest, pyspark};
 
-/// The driver of a session listens there, below its scratch directory.
+/// A driver's own directory below its scratch directory, and the name of its socket for Spark Connect.
 pub const SOCKET: [&str; 2] = [".firesteel", "session"];
+/// On a worker, sockets lie in a directory whose name begins so and ends in a random number. Landlock keeps other applications from
+/// listing that name, but not from connecting to a path that they know.
+pub const SOCKETS: &str = "sockets-";
+/// Tells a child process where they lie. Its arguments would tell everybody.
+pub const SOCKETS_VARIABLE: &str = "FIRESTEEL_SOCKETS";
 
 /// The header by which an admin's call is another user's. Masters that do not know it refuse a session with it, as an unknown setting.
 pub const PROXY_USER: &str = "firesteel.proxy-user";

@@ -6,7 +6,7 @@ use crate::settings::Settings;
 use crate::{driver, executor, kerberos, sample_data, spark, store, store_files};
 use clap::{Parser, Subcommand};
 use firesteel_common::settings::SHADOW_EXECUTORS;
-use firesteel_common::{DriverLaunch, ExecutorLaunch, OutputFormat};
+use firesteel_common::{DriverLaunch, ExecutorLaunch, OutputFormat, RULESET_FDS};
 use firesteel_shadow::Shadow;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -24,6 +24,9 @@ struct Cli {
     /// Diverts writes to servers into this directory (given by submit, whose supervisor diverts those to disks).
     #[arg(long, hide = true)]
     shadow: Option<PathBuf>,
+    /// Keeps the warehouse and this directory from users' code (given by a worker).
+    #[arg(long, hide = true, global = true)]
+    private_dir: Option<PathBuf>,
     #[command(subcommand)]
     command: Command,
 }
@@ -136,6 +139,10 @@ pub fn main(freed: FreedMemory) -> ExitCode {
         eprintln!("error: {error}");
         return ExitCode::from(1);
     }
+    if let Some(Err(error)) = cli.private_dir.map(confine) {
+        eprintln!("error: cannot keep the warehouse from users' code: {error}");
+        return ExitCode::from(1);
+    }
     // In local and client mode the limit is the shell's, 256 on macOS. A JVM raises it, too.
     firesteel_security::raise_open_files_limit();
     // The first thread has the stack that the shell allows.
@@ -149,6 +156,11 @@ pub fn main(freed: FreedMemory) -> ExitCode {
         Err(error) => eprintln!("error: cannot start a thread: {error}"),
     }
     ExitCode::from(1)
+}
+
+fn confine(private_dir: PathBuf) -> Result<(), Box<dyn std::error::Error>> {
+    let [engine, user] = RULESET_FDS.map(launch::inherited);
+    Ok(firesteel_os::confinement::enter([engine?.into(), user?.into()], private_dir)?)
 }
 
 fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::Error>> {

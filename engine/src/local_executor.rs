@@ -31,6 +31,7 @@ pub fn start(driver: &ProgramLaunch, attached: &Attached) -> Result<(), Executor
         },
         scratch_dir,
         python: None,
+        user: None,
         authorities: None,
     };
     std::fs::create_dir_all(&launch.shuffle.dir).map_err(ExecutorError::Local)?;

@@ -71,8 +71,10 @@ pub fn run(tool: Tool) -> Result<(), InitError> {
                 "{0}/master       for each master: --security-dir\n\
                  {0}/worker       for each worker: --security-dir\n\
                  {0}/admin, operate, view\n\
-                 {1}              for people, by what they may do: submit --security-dir, or ~/.config/firesteel/security\n\
-                 {0}/authority    keep it offline: who has it can be anybody",
+                 {1}              tokens to begin with: submit --security-dir, or ~/.config/firesteel/security\n\
+                 {0}/authority    keep it offline: who has it can be anybody\n\
+                 Whoever shares a token shares its tables and applications, so give each person their own:\n  \
+                 firesteel-master token add {0} NAME --access operate",
                 dir.display(),
                 " ".repeat(dir.as_os_str().len())
             )

@@ -62,7 +62,8 @@ pub fn resources(wire: Option<v1::Resources>, what: &'static str) -> Result<Reso
 
 impl From<v1::ApplicationUser> for firesteel_common::grants::ApplicationUser {
     fn from(wire: v1::ApplicationUser) -> Self {
-        Self { name: wire.name, is_admin: wire.is_admin, guarded_warehouse: wire.guarded_warehouse }
+        let v1::ApplicationUser { name, is_admin, guarded_warehouse, is_trusted } = wire;
+        Self { name, is_admin, guarded_warehouse, is_trusted }
     }
 }
 

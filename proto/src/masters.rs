@@ -34,6 +34,8 @@ pub struct Leader {
     pub ticket: u64,
     /// See `WhoLeadsResponse.feature_level`.
     pub feature_level: u32,
+    /// See `WhoLeadsResponse.guards_warehouse`.
+    pub guards_warehouse: bool,
 }
 
 impl fmt::Debug for Leader {
@@ -254,6 +256,7 @@ impl Masters {
             term: answer.term,
             ticket: answer.ticket,
             feature_level: answer.feature_level,
+            guards_warehouse: answer.guards_warehouse,
         };
         if known.leader.as_ref().is_none_or(|l| l.term <= leader.term) {
             known.leader = Some(leader.clone());

@@ -21,9 +21,11 @@ pub async fn splice(
     let sending = async {
         let mut buffer = vec![0; CHUNK_BYTES];
         while let Ok(length @ 1..) = reader.read(&mut buffer).await
-            && outbound.send(TunnelChunk { driver: None, data: buffer[..length].to_vec() }).await.is_ok()
-        {
-        }
+            && outbound
+                .send(TunnelChunk { data: buffer[..length].to_vec(), ..TunnelChunk::default() })
+                .await
+                .is_ok()
+        {}
     };
     tokio::select! {
         () = receiving => {}

@@ -49,6 +49,10 @@ worker:
   maxUnavailable: 1
   # How long a pod that is deleted waits for the queries on it.
   drainSeconds: 300
+  # Directories of worker.volumes that jobs read and write. Without any, they reach only the warehouse and object stores.
+  dataDirs: []
+  # For a warehouse in an object store: a Secret whose file `keys` has the settings that open it. Only the engine gets them.
+  warehouseKeysSecret: ""
   # For a cloud identity: the pods' service account and labels (in quotes), and the variables that applications get.
   serviceAccountName: ""
   podLabels: {}

@@ -116,6 +116,21 @@ impl Application {
         }
     }
 
+    /// The same for a driver on a worker in client mode. A PySpark script runs here, and a shell has none.
+    pub fn sources_for_remote_driver(&self) -> Vec<Source<'_>> {
+        const NO_SCRIPT: Source<'static> = Source::Text("\n");
+
+        let mut sources = self.sources();
+        match (&self.work, sources.first_mut()) {
+            (Work::Shell, _) => return vec![NO_SCRIPT],
+            (_, Some(script)) if self.kind().is_pyspark() && on_worker(&self.path).is_none() => {
+                *script = NO_SCRIPT
+            }
+            _ => {}
+        }
+        sources
+    }
+
     /// What can be said only once it is known where it runs.
     pub fn check_mode(&self, mode: DeployMode) -> Result<(), Failure> {
         if matches!((&self.work, mode), (Work::Shell, DeployMode::Cluster)) {

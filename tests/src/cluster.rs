@@ -122,6 +122,8 @@ pub struct Cluster {
     worker_memory: String,
     /// Further arguments of every worker.
     pub worker_args: Vec<String>,
+    /// A program with its arguments that executes each worker.
+    pub worker_wrapper: Vec<String>,
     /// Further arguments of every master.
     pub master_args: Vec<String>,
     started: usize,
@@ -198,16 +200,24 @@ impl Cluster {
         cluster
     }
 
-    /// One master with security and a warehouse, no worker, and these users, who may operate.
+    /// One master with security and a warehouse, no worker, and these users, who may operate. Jobs reach the directory `data`.
     pub fn start_for_team(users: &[&str]) -> Self {
+        Self::start_for_team_at(None, users)
+    }
+
+    /// The same with a warehouse elsewhere than in the cluster's directory.
+    pub fn start_for_team_at(warehouse: Option<&str>, users: &[&str]) -> Self {
         let mut cluster = Self::open(4, "8g", None);
         cluster.secure();
+        std::fs::create_dir(cluster.dir().join("data")).expect("a directory");
+        cluster.worker_args.push(format!("--data-dir={}/data", cluster.dir().display()));
         for name in users {
             let user = User { name: (*name).to_owned(), access: Access::Operate, until: None };
             add_token(&cluster.dir().join("security"), user).expect("a token");
         }
 
-        cluster.master_args.push(format!("--warehouse={}/warehouse", cluster.dir().display()));
+        let own = format!("{}/warehouse", cluster.dir().display());
+        cluster.master_args.push(format!("--warehouse={}", warehouse.unwrap_or(&own)));
         cluster.populate(1, 0);
         cluster
     }
@@ -265,6 +275,8 @@ impl Cluster {
         let mut cluster = Self::open(cores, memory, lab);
         if std::env::var_os(SECURITY).is_some_and(|value| !value.is_empty()) {
             cluster.secure();
+            // These tests keep their tables anywhere.
+            cluster.worker_args.push("--insecure-jobs".to_owned());
         }
         cluster
     }
@@ -279,6 +291,7 @@ impl Cluster {
             worker_cores: cores,
             worker_memory: memory.to_owned(),
             worker_args: Vec::new(),
+            worker_wrapper: Vec::new(),
             master_args: Vec::new(),
             started: 0,
             ports: Vec::new(),
@@ -418,6 +431,10 @@ impl Cluster {
 
     fn worker_beside_others(&self, index: usize) -> Command {
         let mut command = self.command("firesteel-worker");
+        if let [wrapper, arguments @ ..] = &self.worker_wrapper[..] {
+            command = Command::new(wrapper);
+            command.args(arguments).arg(self.program("firesteel-worker"));
+        }
         match &self.lab {
             None => command.args(["--host", "127.0.0.1"]),
             Some(lab) => command.args(["--host", &lab.hub_address(), "--insecure-bind"]),

@@ -30,7 +30,7 @@ const PROPERTY_PREFIX: &str = "firesteel.worker.";
 /// Unlike other flags, this one does not replace what its variable and its property name: they would be seen.
 const HIDE: &str = "hide";
 const HIDE_VARIABLE: &str = "FIRESTEEL_WORKER_HIDE";
-const PROPERTIES: [&str; 28] = [
+const PROPERTIES: [&str; 30] = [
     "host",
     "port",
     "executor-ports",
@@ -47,6 +47,8 @@ const PROPERTIES: [&str; 28] = [
     "engine",
     "on-lease-end",
     "sandbox",
+    "insecure-jobs",
+    "warehouse-keys",
     "data-dir",
     HIDE,
     "pass-env",
@@ -146,8 +148,20 @@ pub struct Args {
     #[arg(long, env = "FIRESTEEL_WORKER_SANDBOX", value_name = "MODE", default_value = "auto")]
     pub sandbox: Mode,
 
+    /// With --security-dir: let users' code reach what this user may, the warehouse's files too, as on a kernel without Landlock
+    #[arg(long, env = "FIRESTEEL_WORKER_INSECURE_JOBS", value_name = "BOOL", num_args = 0..=1, require_equals = true,
+          default_value = "false", default_missing_value = "true", hide_default_value = true, action = clap::ArgAction::Set,
+          value_parser = clap::builder::BoolishValueParser::new(), hide_possible_values = true)]
+    pub insecure_jobs: bool,
+
+    /// With --security-dir and a warehouse in an object store: a file of settings that open it, like fs.s3a.access.key. Only the engine
+    /// gets them, and uses them only for tables that the user's grants allow
+    #[arg(long, env = "FIRESTEEL_WORKER_WAREHOUSE_KEYS", value_name = "FILE")]
+    pub warehouse_keys: Option<PathBuf>,
+
     /// Directories of tables: applications read and write these and nothing else but their own files and what programs need of the
-    /// system [default: anywhere outside of system directories, as far as this user may]
+    /// system [default: with --security-dir none but the warehouse; without it anywhere outside of system directories, as far as this
+    /// user may]
     #[arg(long, env = "FIRESTEEL_WORKER_DATA_DIR", value_name = "DIR[,DIR…]", value_delimiter = ',')]
     pub data_dir: Vec<PathBuf>,
 
@@ -392,6 +406,10 @@ pub enum ConfigError {
     ExecutorPorts { ports: PortRange, cores: u32 },
     #[error("--sandbox none leaves {0} without effect")]
     NoSandbox(&'static str),
+    #[error("{0}")]
+    Keys(String),
+    #[error("jobs here could read --warehouse-keys")]
+    OpenKeys,
     #[error("--log-level {value:?} is not a log filter: {reason}")]
     LogLevel { value: String, reason: String },
 }
@@ -419,6 +437,8 @@ impl ConfigError {
                 "name at least as many ports, and a few more for executors that are just ending"
             }
             Self::NoSandbox(_) => "leave one of the two out",
+            Self::Keys(_) => "it has lines like `fs.s3a.access.key KEY`, and the mode 600",
+            Self::OpenKeys => "give --security-dir, and neither --insecure-jobs nor --sandbox none",
             Self::LogLevel { .. } => "use error, warn, info, debug or trace",
         }
     }
@@ -449,6 +469,14 @@ impl Config {
         let hide = args.hide.iter().cloned().map(absolute).collect::<Result<Vec<_>, _>>()?;
         check_hidden(&hide, &data_dirs, [own_directory, &place_of(&engine)])?;
         let security_dir = args.security_dir.clone().map(absolute).transpose()?;
+        let is_closed = security_dir.is_some() && args.sandbox != Mode::None && !args.insecure_jobs;
+        let warehouse_keys = args.warehouse_keys.clone().map(absolute).transpose()?;
+        if let Some(file) = &warehouse_keys {
+            if !is_closed {
+                return Err(ConfigError::OpenKeys);
+            }
+            crate::warehouse::read_keys(file).map_err(ConfigError::Keys)?;
+        }
         let supervisor = own_directory.join(SUPERVISOR);
         if !supervisor.is_file() {
             return Err(ConfigError::NoProgram { program: SUPERVISOR, path: supervisor });
@@ -481,10 +509,17 @@ impl Config {
             on_lease_end: args.on_lease_end,
             sandbox: Wishes {
                 mode: args.sandbox.clone(),
-                data_dirs: Some(data_dirs).filter(|dirs| !dirs.is_empty()),
+                is_closed,
+                data_dirs: Some(data_dirs).filter(|dirs| is_closed || !dirs.is_empty()),
                 run_as: args.run_as,
                 refused_ports: args.refuse_port.iter().copied().collect(),
-                hidden: security_dir.iter().flat_map(|dir| made_with(dir)).chain(hide).collect(),
+                hidden: security_dir
+                    .iter()
+                    .flat_map(|dir| made_with(dir))
+                    .chain(hide)
+                    .chain(warehouse_keys.clone())
+                    .collect(),
+                warehouse_keys,
             },
             logs: log_files::Limits {
                 file_bytes_max: args.log_max_size.bytes(),
@@ -566,7 +601,7 @@ fn check_hidden(hide: &[PathBuf], data_dirs: &[PathBuf], programs: [&Path; 2]) -
 }
 
 /// Without links, as far as there is something.
-fn real(path: &Path) -> PathBuf {
+pub(crate) fn real(path: &Path) -> PathBuf {
     let known = path.ancestors().find_map(|known| Some((known, known.canonicalize().ok()?)));
     known.map_or_else(
         || path.to_owned(),

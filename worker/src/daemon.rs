@@ -285,7 +285,17 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
         url: config.masters.clone(),
         masters,
         registration: v1::RegisterWorker {
-            sandbox: Some(wire::sandbox(table.as_ref())),
+            sandbox: Some(v1::Sandbox {
+                is_closed: config.sandbox.is_closed,
+                key_file: security.iter().map(|own| own.key_file.display().to_string()).collect(),
+                warehouse_keys_file: config
+                    .sandbox
+                    .warehouse_keys
+                    .iter()
+                    .map(|file| file.display().to_string())
+                    .collect(),
+                ..wire::sandbox(table.as_ref())
+            }),
             equipment: Some((&equipment).into()),
             ..registration(&config, &id, &bound, incarnation)
         },

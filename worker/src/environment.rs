@@ -63,6 +63,13 @@ pub fn spark_homes(environment: &Variables) -> impl Iterator<Item = PathBuf> {
     environment.get(HOMES_VARIABLE).into_iter().flat_map(std::env::split_paths)
 }
 
+/// The JDK on the path, which may lie outside the system's directories.
+pub fn java_home(environment: &Variables) -> Option<PathBuf> {
+    let java = std::env::split_paths(environment.get("PATH")?)
+        .find_map(|dir| dir.join("java").canonicalize().ok())?;
+    Some(java.ancestors().nth(2)?.to_owned()).filter(|home| home.join("release").is_file())
+}
+
 /// As settings, which a program of an older release follows, too.
 pub fn add_identity(environment: &Variables, conf: &mut BTreeMap<String, String>) {
     machine_identity::add_to_conf(|name| environment.get(name).cloned(), conf);

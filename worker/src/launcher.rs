@@ -12,6 +12,7 @@ use crate::payload::{self, Payload};
 use crate::probe::{Isolation, LaunchLimits};
 use crate::processes::{Event, Launch};
 use crate::programs::Programs;
+use crate::python::Python;
 use crate::records::{self, LaunchRecord, RecordDir};
 use crate::sandbox::cgroup::Group;
 use crate::sandbox::spec::{Groups, Sandbox};
@@ -19,6 +20,7 @@ use crate::shuffle::Limits;
 use crate::shuffle::usage::disk;
 use crate::supervisor::in_words;
 use crate::supervisor::spec::{End, Keep, Logs, Report, Spec, command};
+use crate::warehouse::{Access, Warehouse};
 use crate::workdir::WorkDir;
 use firesteel_common::settings::SHADOW_EXECUTORS;
 use firesteel_common::{
@@ -79,7 +81,7 @@ pub struct Context {
 
 impl Context {
     /// Waits for the first look at it.
-    pub async fn python(&self) -> crate::python::Python {
+    pub async fn python(&self) -> Python {
         self.python
             .clone()
             .wait_for(Option::is_some)
@@ -226,8 +228,9 @@ impl Task {
 
     async fn finish(self, end: ProcessEnd, groups: Option<Groups>) {
         // The supervisor has done so, unless it never started or died.
-        let scratch = self.context.workdir.scratch(&self.id);
-        let cleared = tokio::task::spawn_blocking(move || clear_up(groups, &scratch));
+        let (scratch, private) =
+            (self.context.workdir.scratch(&self.id), self.context.workdir.private(&self.id));
+        let cleared = tokio::task::spawn_blocking(move || clear_up(groups, &[&private, &scratch]));
         for error in cleared.await.unwrap_or_default() {
             tracing::warn!(process = %self.id, "{error}");
         }
@@ -434,12 +437,13 @@ fn grace(id: &ProcessId) -> Duration {
 }
 
 /// Removes what is left of a process; one thing that cannot be removed keeps nothing else from it.
-fn clear_up(groups: Option<Groups>, scratch: &Path) -> Vec<String> {
+fn clear_up(groups: Option<Groups>, scratch: &[&Path]) -> Vec<String> {
     let removed_groups = groups.map_or(Ok(()), |groups| {
         orphans::kill_group(&groups);
         Group::made_by_another(groups.home, groups.name).remove()
     });
-    let removed_scratch = crate::scratch::ScratchDir::pin(scratch).map_or(Ok(()), |dir| dir.remove());
+    let remove = |dir: &&Path| crate::scratch::ScratchDir::pin(dir).map_or(Ok(()), |dir| dir.remove());
+    let removed_scratch = Vec::from_iter(scratch.iter().map(remove)).into_iter().collect();
     let failed = |what, result: io::Result<()>| {
         result.err().map(|error| format!("cannot remove its {what}: {}", in_words(&error)))
     };
@@ -511,7 +515,14 @@ async fn prepare(context: &Context, mut launch: Launch, record: &LaunchRecord) -
     context.workdir.prepare(&launch.id).map_err(|error| error.to_string())?;
     let scratch = context.workdir.scratch(&launch.id);
     environment::add_identity(&context.environment, &mut launch.conf);
-    let payload = payload::prepare(context, &launch, &scratch).await?;
+    let warehouse = if context.isolation.wishes().is_closed {
+        Warehouse::prepare(&launch, &context.isolation).await?
+    } else {
+        // Nothing keeps anybody from the files here.
+        launch.user.iter_mut().for_each(|user| user.is_trusted = true);
+        None
+    };
+    let mut payload = payload::prepare(context, &launch, &scratch).await?;
     let (map_outputs, ports) = match &launch.id {
         ProcessId::Executor(executor) => {
             (Some(context.workdir.shuffle(&executor.application)), context.executor_ports)
@@ -533,12 +544,14 @@ async fn prepare(context: &Context, mut launch: Launch, record: &LaunchRecord) -
     let mut sandbox = context.isolation.sandbox(&limits, &context.workdir)?;
     if sandbox != Sandbox::default() {
         // The worker runs its Python at each start, and other users' scripts run in it: no payload may change it.
-        let mut python = context.python().await.prefixes;
+        let Python { prefixes: mut python, packages, .. } = context.python().await;
         python.retain(|prefix| prefix.parent().is_some());
         // The same holds for its Sparks.
         python.extend(environment::spark_homes(&context.environment));
         sandbox.files.programs.extend(python.iter().cloned());
         sandbox.files.readable.extend(python);
+        sandbox.files.readable.extend(packages);
+        sandbox.files.readable.extend(environment::java_home(&context.environment));
         sandbox.files.readable.extend(environment::token_paths(&context.environment));
         sandbox.files.lent.clone_from(&payload.archives);
         sandbox.files.devices = context.inventory.devices(&launch.addresses);
@@ -546,10 +559,16 @@ async fn prepare(context: &Context, mut launch: Launch, record: &LaunchRecord) -
     if let Some(orders) = launch.conf.get(SHADOW_EXECUTORS.about.name) {
         confine_to_shadow(&mut sandbox, &launch.id, orders)?;
     }
-    if let Some(user) = launch.user.clone().filter(|user| sandbox.mounts && user.guarded_warehouse.is_some())
-    {
-        let tables = tokio::task::spawn_blocking(move || crate::warehouse::table_rules(&user, now_ms()));
-        sandbox.files.tables = tables.await.map_err(|error| format!("cannot read the warehouse: {error}"))?;
+    if let Some(warehouse) = warehouse {
+        let private = context.workdir.private(&launch.id);
+        if warehouse.access == Access::EngineOnly {
+            context.workdir.prepare_private(&launch.id).map_err(|error| error.to_string())?;
+            payload.trust(&private)?;
+        }
+        let added = warehouse.add_to(&mut sandbox, private, map_outputs);
+        added.map_err(|error| {
+            format!("cannot hand the warehouse's keys to the engine: {}", in_words(&error))
+        })?;
     }
     let keep = Keep {
         dir: context.workdir.run(&launch.id),
@@ -625,12 +644,12 @@ mod tests {
         // A plain directory with something in it cannot be removed as a group.
         std::fs::create_dir_all(dir.path().join("groups/x/member")).unwrap();
         let home = Home { unified: Some(dir.path().join("groups")), ..Home::default() };
-        let errors = clear_up(Some(Groups { home, name: "x".into() }), &scratch);
+        let errors = clear_up(Some(Groups { home, name: "x".into() }), &[&scratch]);
         assert!(
             matches!(&errors[..], [error] if error.starts_with("cannot remove its control group")),
             "{errors:?}"
         );
         assert!(!dir.path().join("work/app-1").exists());
-        assert_eq!(clear_up(None, &scratch), Vec::<String>::new());
+        assert_eq!(clear_up(None, &[&scratch]), Vec::<String>::new());
     }
 }

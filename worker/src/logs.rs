@@ -294,6 +294,7 @@ mod tests {
             incarnation: 0,
             ends_with_lease: false,
             user: None,
+            warehouse: String::new(),
         };
         let assignment = Assignment {
             epoch: Epoch(1),

@@ -569,6 +569,7 @@ mod tests {
             incarnation: 0,
             ends_with_lease: true,
             user: None,
+            warehouse: String::new(),
         }
     }
 

@@ -4,6 +4,7 @@ use crate::artifact;
 use crate::launcher::Context;
 use crate::processes::Launch;
 use crate::supervisor::spec::{LAUNCH_FD, READY_FD};
+use firesteel_common::remote_client::RemoteClient;
 use firesteel_common::{
     ApplicationId, ApplicationSpec, DriverLaunch, ExecutorId, ExecutorLaunch, HEAD_BYTES, NotExecutable,
     OnWorker, ProcessId, Program, ProgramLaunch, PythonLaunch, ShuffleLaunch, check_executable,
@@ -24,6 +25,19 @@ pub struct Payload {
     pub document: String,
     /// Unpacked archives that it reads.
     pub archives: Vec<PathBuf>,
+    is_engine: bool,
+}
+
+impl Payload {
+    /// Has the engine confine its own threads and users' code.
+    pub fn trust(&mut self, private: &Path) -> Result<(), String> {
+        if !self.is_engine {
+            return Err("the masters trust it with the warehouse, and it is not the engine".to_owned());
+        }
+        // Before the label.
+        self.argv.insert(self.argv.len() - 1, format!("--private-dir={}", private.display()));
+        Ok(())
+    }
 }
 
 /// Fetches what has to be in the scratch directory. The error is in words for the user.
@@ -66,6 +80,7 @@ async fn executor(
             free_floor_bytes: context.shuffle.free_floor_bytes,
         },
         authorities: context.authorities.clone(),
+        user: launch.user.clone(),
     })?;
     let ready = ["--ready-fd".to_owned(), READY_FD.to_string()];
     Ok(engine(context, engine_arguments("executor", &ready, &launch.id), document))
@@ -81,9 +96,10 @@ async fn script(
 ) -> Result<Payload, String> {
     let script = scratch.join("script");
     fetch(context, &spec.artifact, &script).await?;
+    let client = RemoteClient::of(&launch.conf);
     let document = document(&DriverLaunch {
-        is_shell: false,
-        is_spark_sql: false,
+        is_shell: client.is_some_and(|client| client.is_sql_shell),
+        is_spark_sql: client.is_some_and(|client| client.is_spark_sql),
         application: application.clone(),
         master: context.master_url.to_string(),
         token: launch.token.clone(),
@@ -151,13 +167,20 @@ async fn program(
     })?;
     let argv = [path.display().to_string()].into_iter().chain(program.arguments.iter().cloned()).collect();
     let env = launch.environment(LAUNCH_FD).into();
-    Ok(Payload { argv, program: None, env, document: document(&launch)?, archives })
+    Ok(Payload { argv, program: None, env, document: document(&launch)?, archives, is_engine: false })
 }
 
 fn engine(context: &Context, arguments: Vec<String>, document: String) -> Payload {
     let engine = &context.programs.engine;
     let argv = [engine.path().display().to_string()].into_iter().chain(arguments).collect();
-    Payload { argv, program: engine.descriptor(), env: Vec::new(), document, archives: Vec::new() }
+    Payload {
+        argv,
+        program: engine.descriptor(),
+        env: Vec::new(),
+        document,
+        archives: Vec::new(),
+        is_engine: true,
+    }
 }
 
 /// They end with a label for people who run `ps`.

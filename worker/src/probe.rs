@@ -1,7 +1,7 @@
 //! What this machine can promise, found out by running a real child through the whole path.
 
 use crate::programs::{Program, Programs};
-use crate::sandbox::axis::{Mode, Shortfall, State, Table};
+use crate::sandbox::axis::{Axis, Mode, Shortfall, State, Table};
 use crate::sandbox::cgroup::{Home, Membership};
 use crate::sandbox::facts::{Facts, Means};
 use crate::sandbox::files::{FileRules, RESOLVER, hidden, home_in_passwd, place_of, started};
@@ -40,6 +40,10 @@ const PROBE_DISK_BYTES: u64 = 1 << 30;
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Wishes {
     pub mode: Mode,
+    /// A payload gets only what is named, and users' code no guarded warehouse. Otherwise the worker does not start.
+    pub is_closed: bool,
+    /// The file with the keys of a guarded warehouse in a store.
+    pub warehouse_keys: Option<PathBuf>,
     /// Directories of tables; `None`: anywhere.
     pub data_dirs: Option<Vec<PathBuf>>,
     pub run_as: Option<UserRange>,
@@ -54,6 +58,9 @@ pub struct Wishes {
 pub enum ProbeError {
     #[error("--sandbox require is not met:{}", lines(.0))]
     Refused(Vec<Shortfall>),
+    // All jobs of a cluster with security need this, so the worker would be of no use to the scheduler. Its operator hears it at once.
+    #[error("this machine cannot keep jobs from keys and from other users' tables: {0}")]
+    Open(String),
     #[error("--run-as needs a worker that runs as root")]
     RunAs,
     #[error("nothing can be launched here: {0}")]
@@ -79,6 +86,10 @@ impl ProbeError {
                 // Below each other, behind `hint: `.
                 remedies.join("\n      ")
             }
+            Self::Open(_) => {
+                "use Linux 5.19 or later with Landlock switched on, or accept with --insecure-jobs that every job may do what this user may"
+                    .to_owned()
+            }
             Self::RunAs => "leave --run-as out: applications then share the worker's user".to_owned(),
             Self::Unusable(_) => "try --sandbox none to see whether the sandbox is the cause".to_owned(),
             Self::Slow(_) => {
@@ -95,6 +106,7 @@ impl ProbeError {
 pub struct Isolation {
     template: Sandbox,
     table: Table,
+    wishes: Wishes,
     users: Option<Users>,
     group_prefix: String,
     home: Option<Home>,
@@ -107,6 +119,7 @@ impl Isolation {
         Self {
             template: Sandbox::default(),
             table: Facts::default().table(),
+            wishes: Wishes::default(),
             users: None,
             group_prefix: String::new(),
             home: None,
@@ -117,6 +130,15 @@ impl Isolation {
     /// What a launch achieves, or it fails.
     pub fn table(&self) -> &Table {
         &self.table
+    }
+
+    pub fn wishes(&self) -> &Wishes {
+        &self.wishes
+    }
+
+    /// With `--run-as`: the group through which applications of any user id share the warehouse.
+    pub fn shared_group(&self) -> Option<u32> {
+        self.template.run_as
     }
 
     /// At the end of this process: leaves the control group as it was found.
@@ -256,10 +278,16 @@ pub async fn probe(wishes: &Wishes, places: &Places<'_>) -> Result<Isolation, Pr
                 if !refusals.is_empty() {
                     return Err(ProbeError::Refused(refusals));
                 }
+                let complaint = complaints.iter().find(|complaint| complaint.axis == Axis::Files);
+                let why_open = facts.why_not_closed().or_else(|| Some(complaint?.what.clone()));
+                if let Some(why) = why_open.filter(|_| wishes.is_closed) {
+                    return Err(ProbeError::Open(why));
+                }
                 let users = template.run_as.and(wishes.run_as).map(Users::new);
                 return Ok(Isolation {
                     template,
                     table,
+                    wishes: wishes.clone(),
                     users,
                     group_prefix,
                     home: Some(home),
@@ -363,6 +391,7 @@ fn candidates(wishes: &Wishes, is_root: bool, places: &Places<'_>) -> Vec<Sandbo
         required: BTreeMap::new(),
         required_means: BTreeSet::new(),
         run_as: wishes.run_as.map(UserRange::first),
+        warehouse_group: None,
         drop_privileges: true,
         namespaces: if is_root { Namespaces::Privileged } else { Namespaces::User },
         mounts: true,
@@ -376,7 +405,7 @@ fn candidates(wishes: &Wishes, is_root: bool, places: &Places<'_>) -> Vec<Sandbo
             work_dir: Some(places.workdir.root().to_owned()),
             own: Vec::new(),
             lent: Vec::new(),
-            tables: Default::default(),
+            engine_only: None,
             devices: BTreeSet::new(),
             readable: programs
                 .map(Path::to_owned)
@@ -532,7 +561,6 @@ async fn attend(spec: &Spec, supervisor: &Program) -> Result<(Facts, End), Strin
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sandbox::axis::Axis;
     use crate::sandbox::facts::Outcome;
 
     #[test]

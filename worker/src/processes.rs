@@ -38,6 +38,8 @@ pub struct Launch {
     /// Must not outlive the lease: once that has run out, another may be started in its place.
     pub ends_with_lease: bool,
     pub user: Option<firesteel_common::grants::ApplicationUser>,
+    /// The cluster's; empty if it has none.
+    pub warehouse: String,
 }
 
 impl Launch {

@@ -16,6 +16,8 @@ pub struct Python {
     pub executable: Option<PathBuf>,
     /// Where it is installed: readable for scripts, and never writable.
     pub prefixes: Vec<PathBuf>,
+    /// Its `sys.path`, which may lead out of these.
+    pub packages: Vec<PathBuf>,
     #[serde(flatten)]
     pub versions: WorkerPython,
 }
@@ -32,7 +34,7 @@ pub fn watch(named: Option<PathBuf>) -> Found {
     let (tell, found) = watch::channel(None);
     tokio::spawn(async move {
         // It runs once, with the worker's rights. Later looks only read files, which payloads may have written.
-        let Asked { mut python, packages } = ask(&program).await.unwrap_or_default();
+        let mut python = ask(&program).await.unwrap_or_default();
         if is_named && python.executable.is_none() {
             tracing::warn!(
                 "--python {} does not run, so this worker takes no PySpark script",
@@ -40,7 +42,7 @@ pub fn watch(named: Option<PathBuf>) -> Found {
             );
         }
         loop {
-            let packages = packages.clone();
+            let packages = python.packages.clone();
             let version =
                 tokio::task::spawn_blocking(move || packages.iter().find_map(|path| pyspark_version(path)));
             python.versions.pyspark = version.await.ok().flatten().unwrap_or_default();
@@ -53,14 +55,7 @@ pub fn watch(named: Option<PathBuf>) -> Found {
     found
 }
 
-#[derive(Default, Deserialize)]
-struct Asked {
-    #[serde(flatten)]
-    python: Python,
-    packages: Vec<PathBuf>,
-}
-
-async fn ask(program: &Path) -> Option<Asked> {
+async fn ask(program: &Path) -> Option<Python> {
     const QUESTION: &str = "import json, sys; print(json.dumps({'executable': sys.executable, 'prefixes': [sys.prefix, sys.base_prefix], \
                             'version': '%d.%d' % sys.version_info[:2], 'pyspark': '', 'packages': sys.path}))";
     let mut command = tokio::process::Command::new(program);

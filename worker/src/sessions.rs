@@ -1,10 +1,11 @@
-//! `WorkerSessions`: connects a master to the socket of a session's driver.
+//! `WorkerSessions`: connects a master to a socket of the driver of a session or of a remote client.
 
 use crate::log_files::open_directory;
 use crate::node::Snapshot;
 use crate::workdir::WorkDir;
 use firesteel_common::ProcessId;
-use firesteel_common::sessions::SOCKET;
+use firesteel_common::remote_client::CONTROL_SOCKET;
+use firesteel_common::sessions::{SOCKET, SOCKETS};
 use firesteel_proto::v1::worker_sessions_server::WorkerSessions;
 use firesteel_proto::{convert, tunnel, v1};
 use futures::StreamExt;
@@ -40,8 +41,9 @@ impl WorkerSessions for SessionService {
     ) -> Result<Response<Self::TunnelStream>, Status> {
         let mut inbound = request.into_inner();
         let opening = async {
-            let driver = convert::process_id(inbound.message().await?.and_then(|first| first.driver))?;
-            self.reach(&driver).await
+            let first = inbound.message().await?.unwrap_or_default();
+            let socket = if first.is_control { CONTROL_SOCKET } else { SOCKET[1] };
+            self.reach(&convert::process_id(first.driver)?, socket).await
         };
         let socket = tokio::time::timeout(PATIENCE, opening)
             .await
@@ -53,9 +55,9 @@ impl WorkerSessions for SessionService {
 }
 
 impl SessionService {
-    async fn reach(&self, driver: &ProcessId) -> Result<UnixStream, Status> {
+    async fn reach(&self, driver: &ProcessId, socket: &str) -> Result<UnixStream, Status> {
         while self.snapshots.borrow().is_live(driver) {
-            match connect(&self.workdir.scratch(driver)).await {
+            match connect(&self.workdir.scratch(driver), socket).await {
                 Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused) => {
                     tokio::time::sleep(LOOK).await;
                 }
@@ -70,9 +72,14 @@ impl SessionService {
 }
 
 /// The payload owns the directory, and could link to a socket that only the worker may reach: no link is followed, soft or hard.
-async fn connect(scratch: &Path) -> io::Result<UnixStream> {
+async fn connect(scratch: &Path, socket: &str) -> io::Result<UnixStream> {
+    let mut names = std::fs::read_dir(scratch.join(SOCKET[0]))?
+        .flatten()
+        .filter_map(|entry| entry.file_name().into_string().ok());
+    // A driver that was taken over from release 0.5 has no such directory.
+    let sockets = names.find(|name| name.starts_with(SOCKETS));
     let mut found = open_directory(scratch)?;
-    for name in SOCKET {
+    for name in [SOCKET[0]].into_iter().chain(sockets.as_deref()).chain([socket]) {
         found = openat(&found, name, OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?;
     }
     let facts = fstat(&found)?;
@@ -99,6 +106,7 @@ mod tests {
         std::fs::create_dir(&through).unwrap();
         let socket = own.join(private).join(name);
         let _listener = UnixListener::bind(&socket).unwrap();
+        let connect = async |scratch: &Path| connect(scratch, name).await;
         connect(&own).await.unwrap();
         symlink(&socket, soft.join(private).join(name)).unwrap();
         symlink(own.join(private), through.join(private)).unwrap();

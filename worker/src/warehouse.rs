@@ -1,101 +1,159 @@
-//! What a sandbox keeps from its user in a warehouse on a disk, by the owners and grants at the time of the launch.
+//! What a launch gets of the cluster's warehouse: its directory, which is closed to other accounts, or the keys of its store.
 
-use crate::sandbox::files::TableRules;
-use firesteel_common::grants::{Acl, ApplicationUser, Privilege};
-use firesteel_common::warehouse::{DATABASE, DATABASE_END, DROPPED, TABLES, is_past_undrop};
+use crate::probe::Isolation;
+use crate::processes::Launch;
+use crate::sandbox::files::EngineOnly;
+use crate::sandbox::spec::{DiskLimit, Sandbox};
+use firesteel_common::warehouse::{KEYS_FILE, on_disk, store_settings};
 use std::collections::BTreeMap;
+use std::fs::{self, DirBuilder, Permissions};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-const DESCRIPTION_BYTES_MAX: u64 = 16 << 20;
-
-/// The part of a table's or database's description that matters here.
-#[derive(serde::Deserialize)]
-struct Description {
-    owner: Option<String>,
-    #[serde(default)]
-    path: String,
-    #[serde(default)]
-    properties: BTreeMap<String, String>,
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Access {
+    /// No grants count, so it is a data directory like any other.
+    Open,
+    /// The engine gets it, and keeps it from users' code.
+    EngineOnly,
+    /// The driver is the user's own, and could give its executors any plan.
+    Hidden,
 }
 
-impl Description {
-    fn acl(&self) -> Acl {
-        Acl::of(self.owner.as_deref(), &self.properties)
+pub struct Warehouse {
+    place: Place,
+    pub access: Access,
+}
+
+enum Place {
+    /// The path has no links. The group is that of all users of `--run-as`.
+    Disk {
+        path: PathBuf,
+        group: Option<u32>,
+    },
+    Store {
+        keys: BTreeMap<String, String>,
+    },
+}
+
+impl Warehouse {
+    /// For a closed sandbox, which can allow or hide only what exists. The error is in words for the user.
+    pub async fn prepare(launch: &Launch, isolation: &Isolation) -> Result<Option<Self>, String> {
+        let access = match launch.user.as_ref().filter(|user| user.guarded_warehouse.is_some()) {
+            None => Access::Open,
+            Some(user) if user.is_trusted => Access::EngineOnly,
+            Some(_) => Access::Hidden,
+        };
+        let (path, group) = (on_disk(&launch.warehouse).map(PathBuf::from), isolation.shared_group());
+        let keys = isolation.wishes().warehouse_keys.clone().filter(|_| access == Access::EngineOnly);
+
+        let prepared = tokio::task::spawn_blocking(move || match path {
+            Some(path) => {
+                // A job that uses no table still runs, and one that does is told why it cannot.
+                if let Err(error) = close(&path, access != Access::Open, group) {
+                    tracing::warn!(
+                        "cannot create the warehouse {} or close it to other accounts: {error}",
+                        path.display()
+                    );
+                }
+                Some(Ok(Place::Disk { path: crate::config::real(&path), group }))
+            }
+            None => keys.map(|file| read_keys(&file).map(|keys| Place::Store { keys })),
+        });
+        let place = prepared.await.map_err(|error| format!("cannot look at the warehouse: {error}"))?;
+        Ok(place.transpose()?.map(|place| Self { place, access }))
+    }
+
+    /// `private`: the directory of a trusted engine.
+    pub fn add_to(
+        self,
+        sandbox: &mut Sandbox,
+        private: PathBuf,
+        map_outputs: Option<PathBuf>,
+    ) -> io::Result<()> {
+        let warehouse = match self.place {
+            Place::Disk { path, .. } if self.access == Access::Hidden => {
+                sandbox.files.hidden.push(path);
+                return Ok(());
+            }
+            Place::Disk { path, group } => {
+                sandbox.warehouse_group = group;
+                sandbox.files.data_dirs.get_or_insert_default().push(path.clone());
+                Some(path)
+            }
+            Place::Store { keys } => {
+                fs::write(private.join(KEYS_FILE), serde_json::to_vec(&keys)?)?;
+                None
+            }
+        };
+
+        if self.access == Access::EngineOnly {
+            let of_scratch = sandbox.limits.disk.first().cloned();
+            sandbox.limits.disk.extend(of_scratch.map(|limit| DiskLimit { dir: private.clone(), ..limit }));
+            sandbox.files.own.push(private.clone());
+            let private = [private].into_iter().chain(map_outputs).collect();
+            sandbox.files.engine_only = Some(EngineOnly { warehouse, private });
+        }
+        Ok(())
     }
 }
 
-pub fn table_rules(user: &ApplicationUser, now_ms: u64) -> TableRules {
-    let mut rules = TableRules::default();
-    let location = user.guarded_warehouse.as_deref().unwrap_or_default().trim_start_matches("file://");
-    if user.is_admin || !location.starts_with('/') {
-        return rules;
-    }
-
-    add_database(&mut rules, user, Path::new(location), &Acl::default(), now_ms);
-    for (_, directory) in entries(Path::new(location), DATABASE_END).filter(|(_, path)| is_directory(path)) {
-        let description = directory.join(DATABASE);
-        let acl = read(&description).map(|found| found.acl()).unwrap_or_default();
-        if !user.may(Privilege::Manage, &[&acl]) {
-            rules.read_only.push(description);
+/// The file of `--warehouse-keys`. It is read for each launch, so that keys can be changed without a restart.
+pub fn read_keys(file: &Path) -> Result<BTreeMap<String, String>, String> {
+    let read = || {
+        let text = firesteel_common::text::decode_read(fs::read(file)).map_err(|error| error.to_string())?;
+        match fs::metadata(file).is_ok_and(|found| found.mode() & 0o007 == 0) {
+            true => store_settings(&text),
+            false => Err("others may read it".to_owned()),
         }
-        add_database(&mut rules, user, &directory, &acl, now_ms);
-    }
-    rules
+    };
+    read().map_err(|why| format!("--warehouse-keys {} cannot be used: {why}", file.display()))
 }
 
-fn add_database(
-    rules: &mut TableRules,
-    user: &ApplicationUser,
-    directory: &Path,
-    database: &Acl,
-    now_ms: u64,
-) {
-    let is_table_name = |name: &str| !name.is_empty() && name != TABLES && !name.contains('.');
-    for (name, description) in entries(&directory.join(TABLES), ".json") {
-        let Some(found) = read(&description).filter(|_| is_table_name(&name)) else { continue };
-        let table = found.acl();
-        if user.may(Privilege::Modify, &[&table, database]) {
-            continue;
-        }
-
-        // Not the location in the description: by that, a user could hide any directory from all others.
-        let files = Some(directory.join(&name))
-            .filter(|files| Path::new(&found.path).ends_with(&name) && is_directory(files));
-        match user.may(Privilege::Select, &[&table, database]) {
-            true => rules.read_only.extend(files),
-            false => rules.hidden.extend(files),
-        }
-        rules.read_only.push(description);
+fn close(path: &Path, is_guarded: bool, group: Option<u32>) -> io::Result<()> {
+    if !path.is_dir() {
+        path.parent().map_or(Ok(()), fs::create_dir_all)?;
+        DirBuilder::new().recursive(true).mode(0o700).create(path)?;
+    } else if !is_guarded {
+        return Ok(());
     }
 
-    // Those that are past their days are deleted by whoever drops a table next.
-    for (name, description) in entries(&directory.join(DROPPED), ".json") {
-        if is_table_name(&name)
-            && !is_past_undrop(&name, now_ms)
-            && read(&description).is_some_and(|table| !user.may(Privilege::Manage, &[&table.acl()]))
+    let found = fs::metadata(path)?;
+    if group.is_some_and(|group| group != found.gid()) {
+        std::os::unix::fs::chown(path, None, group)?;
+    }
+    let (mode, closed) = (found.mode() & 0o7777, closed_mode(found.mode() & 0o7777, group.is_some()));
+    if mode == closed { Ok(()) } else { fs::set_permissions(path, Permissions::from_mode(closed)) }
+}
+
+/// A group keeps its rights where an operator has evidently chosen them: others have none, or it may write.
+fn closed_mode(mode: u32, has_own_users: bool) -> u32 {
+    match mode {
+        _ if has_own_users => 0o2770,
+        _ if mode & 0o007 == 0 || mode & 0o020 != 0 => mode & !0o007,
+        _ => mode & !0o077,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_guarded_warehouse_is_closed_to_other_accounts() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("new/warehouse");
+        let mode = || path.metadata().unwrap().mode() & 0o7777;
+        close(&path, false, None).unwrap();
+        assert_eq!(mode(), 0o700);
+
+        for (before, is_guarded, after) in
+            [(0o755, false, 0o755), (0o755, true, 0o700), (0o750, true, 0o750), (0o2775, true, 0o2770)]
         {
-            rules.hidden.extend(Some(description.with_file_name(name)).filter(|files| is_directory(files)));
-            rules.hidden.push(description);
+            fs::set_permissions(&path, Permissions::from_mode(before)).unwrap();
+            close(&path, is_guarded, None).unwrap();
+            assert_eq!(mode(), after, "{before:o}");
         }
     }
-}
-
-/// Users write in the warehouse, so no link is followed.
-fn is_directory(path: &Path) -> bool {
-    path.symlink_metadata().is_ok_and(|found| found.is_dir())
-}
-
-/// Those with this ending, each with its name before that.
-fn entries(directory: &Path, ending: &'static str) -> impl Iterator<Item = (String, PathBuf)> + use<> {
-    let all = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    all.filter_map(move |entry| {
-        Some((entry.file_name().to_str()?.strip_suffix(ending)?.to_owned(), entry.path()))
-    })
-}
-
-fn read(file: &Path) -> Option<Description> {
-    file.symlink_metadata().ok().filter(|found| found.is_file() && found.len() <= DESCRIPTION_BYTES_MAX)?;
-    file.parent().filter(|directory| is_directory(directory))?;
-
-    serde_json::from_slice(&std::fs::read(file).ok()?).ok()
 }

@@ -59,6 +59,7 @@ fn launch(mut wire: v1::Launch, warehouse: &str) -> Result<Launch, InvalidMessag
         incarnation: wire.incarnation,
         ends_with_lease: wire.ends_with_lease,
         user: wire.user.map(Into::into),
+        warehouse: warehouse.to_owned(),
     })
 }
 
@@ -87,6 +88,7 @@ pub fn sandbox(table: Option<&Table>) -> v1::Sandbox {
     v1::Sandbox {
         label: table.map_or("none".to_owned(), Table::label),
         axes: table.into_iter().flat_map(Table::iter).map(axis).collect(),
+        ..v1::Sandbox::default()
     }
 }
 

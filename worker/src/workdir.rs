@@ -8,7 +8,7 @@
 //! boot-id           of the machine, when a worker last ran here
 //! life              what a run goes on with that follows one which was killed; removed by one that ends in good order
 //! lease             when the worker's lease ends: for supervisors whose worker is gone
-//! work/APP/PROCESS/ scratch; removed when the process ends
+//! work/APP/PROCESS/ scratch; removed when the process ends, as is a trusted engine's PROCESS.private/
 //! run/APP/PROCESS/  see [`crate::records`]; removed when the masters no longer ask for the process
 //! logs/APP/PROCESS/ see [`crate::log_files`]
 //! shuffle/APP/      map outputs, see [`crate::shuffle`]; kept over restarts, removed after the application has ended
@@ -136,6 +136,20 @@ impl WorkDir {
         self.scratch_root().join(id.application().as_str()).join(id.name())
     }
 
+    /// Beside the scratch directory, because Landlock cannot keep a part of that from users' code.
+    pub fn private(&self, id: &ProcessId) -> PathBuf {
+        self.scratch(id).with_added_extension("private")
+    }
+
+    pub fn prepare_private(&self, id: &ProcessId) -> Result<(), WorkDirError> {
+        let path = self.private(id);
+        make_process_dir(&path).map_err(|source| WorkDirError::Io {
+            action: "create the directory",
+            path,
+            source,
+        })
+    }
+
     /// Where the records of processes are.
     pub fn run_root(&self) -> PathBuf {
         self.root.join("run")
@@ -173,7 +187,8 @@ impl WorkDir {
             let list = || std::fs::read_dir(path)?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>();
             list().map_err(|e| error(path, e))
         };
-        let kept: BTreeSet<PathBuf> = live.iter().map(|id| self.scratch(id)).collect();
+        let kept: BTreeSet<PathBuf> =
+            live.iter().flat_map(|id| [self.scratch(id), self.private(id)]).collect();
         let mut removed = 0;
         for application in entries(&self.scratch_root())? {
             let over = if kept.iter().any(|path| path.starts_with(&application)) {

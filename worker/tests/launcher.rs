@@ -36,6 +36,7 @@ fn launch(mode: &str) -> Launch {
         incarnation: 0,
         ends_with_lease: false,
         user: None,
+        warehouse: String::new(),
     }
 }
 

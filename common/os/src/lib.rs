@@ -5,6 +5,7 @@
 //! Python and Java. Workers are for Linux alone, and call it directly.
 
 mod child;
+pub mod confinement;
 mod file_waits;
 mod files;
 mod java;

@@ -16,7 +16,7 @@ pub use make::{
     InitError, TokenChange, add_token, add_token_by_hash, init, list_tokens, renew, revoke_token, set_owners,
 };
 
-use crate::access::{Access, OwnerRules};
+use crate::access::OwnerRules;
 use crate::authority::{MASTERS_NAME, WORKERS_NAME};
 use crate::tls::{ClientTls, Identity, OwnCertificate, Roots, ServerTls, TlsError};
 use crate::tokens::{Tokens, TokensError};
@@ -73,6 +73,7 @@ pub struct MasterSecurity {
     pub to_leader: ClientTls,
     /// Encrypts the log, its snapshots and backups. Directories from before 0.4 have none.
     pub storage_key: Option<Secret>,
+    pub key_file: PathBuf,
     owners: PathBuf,
 }
 
@@ -87,6 +88,7 @@ pub struct WorkerSecurity {
     pub tokens: Tokens,
     /// As [`MasterSecurity::names`].
     pub names: Vec<String>,
+    pub key_file: PathBuf,
 }
 
 /// What a person has.
@@ -100,6 +102,7 @@ pub struct UserSecurity {
 /// A daemon's directory, read.
 struct Daemon {
     identity: Identity,
+    key_file: PathBuf,
     masters: Roots,
     workers: Roots,
     authorities: Authorities,
@@ -112,13 +115,14 @@ impl Daemon {
         let (certificate, key) = (dir.join(CERTIFICATE), dir.join(KEY));
         let chain = read(&certificate, role)?;
         let identity = Identity::from_pem(chain.as_bytes(), read_private(&key, role)?.as_bytes());
+        let key_file = std::path::absolute(&key).unwrap_or_else(|_| key.clone());
         let identity = identity.map_err(|source| SecurityError::Tls { path: key, source })?;
         let (masters, workers, authorities) = authorities(dir, role)?;
         let tokens = dir.join(TOKENS);
         // Hashes alone, but nobody else needs them.
         read_private(&tokens, role)?;
         let names = read(&dir.join(NAMES), role)?.lines().map(str::to_owned).collect();
-        Ok(Self { identity, masters, workers, authorities, tokens: Tokens::open(tokens)?, names })
+        Ok(Self { identity, key_file, masters, workers, authorities, tokens: Tokens::open(tokens)?, names })
     }
 }
 
@@ -127,8 +131,8 @@ impl MasterSecurity {
     /// Files that are missing, that others may read, or that do not fit.
     pub fn load(dir: &Path) -> Result<Self, SecurityError> {
         let own = Daemon::load(dir, MASTER)?;
-        let key_file = dir.join(STORAGE_KEY);
-        let storage_key = key_file.exists().then(|| read_private(&key_file, MASTER)).transpose()?;
+        let storage_key = dir.join(STORAGE_KEY);
+        let storage_key = storage_key.exists().then(|| read_private(&storage_key, MASTER)).transpose()?;
 
         let make = || {
             Ok(Self {
@@ -138,6 +142,7 @@ impl MasterSecurity {
                 to_masters: ClientTls::new(&own.masters, Some(&own.identity), MASTERS_NAME)?,
                 to_workers: ClientTls::new(&own.workers, Some(&own.identity), WORKERS_NAME)?,
                 certificate: OwnCertificate::new(&own.identity, &own.masters, MASTERS_NAME)?,
+                key_file: own.key_file.clone(),
                 owners: dir.join(OWNERS),
                 to_leader: ClientTls::new(&own.masters, None, MASTERS_NAME)?,
                 storage_key: storage_key.map(|key| Secret::new(key.trim())),
@@ -169,6 +174,7 @@ impl WorkerSecurity {
                 web_port: ServerTls::web(&own.identity)?,
                 to_masters: ClientTls::new(&own.masters, Some(&own.identity), MASTERS_NAME)?,
                 authorities: own.authorities.clone(),
+                key_file: own.key_file.clone(),
                 tokens: own.tokens.clone(),
                 names: own.names.clone(),
             })
@@ -197,11 +203,18 @@ pub fn user_files(environment: impl Fn(&str) -> Option<String>) -> Option<PathBu
     Some(config.join("firesteel/security"))
 }
 
-/// `dir` and, if it is a worker's as [`init`] makes it, all that is made beside it: keys of others, which a worker does not need.
+/// A daemon's `dir`, and the keys and tokens that [`init`] and [`add_token`] have put beside it. If nothing else is there, that is the
+/// directory above, so that later tokens are in it, too.
 pub fn made_with(dir: &Path) -> Vec<PathBuf> {
-    let others = [AUTHORITY, MASTER].into_iter().chain(Access::ALL.map(Access::as_str));
-    let others = others.filter(|_| dir.file_name().is_some_and(|name| name == WORKER));
-    std::iter::once(dir.to_owned()).chain(others.map(|name| dir.with_file_name(name))).collect()
+    let Some(above) = dir.parent() else { return vec![dir.to_owned()] };
+    let beside = std::fs::read_dir(above).into_iter().flatten().flatten().map(|entry| entry.path());
+    let (mut made, others): (Vec<_>, Vec<_>) = beside.partition(|path| path.join(MASTERS).exists());
+    if made.len() > 1 && others.is_empty() {
+        return vec![above.to_owned()];
+    }
+    made.retain(|path| path != dir);
+    made.push(dir.to_owned());
+    made
 }
 
 fn authorities(dir: &Path, role: &'static str) -> Result<(Roots, Roots, Authorities), SecurityError> {

@@ -163,6 +163,12 @@ table! {
             "how long a notebook's session waits for room for its driver, and each of its queries for an executor";
         SESSION_PROXY: String = Type { words: "a user's name", example: "superset", ..TEXT }, Engine, "firesteel.session.proxy", "",
             "the admin who may call a session in its user's name; the masters set it where that admin has begun the session";
+        REMOTE_CLIENT: String = Type { words: "a kind of client", example: "script", ..TEXT }, Engine, "firesteel.submit.remoteClient", "",
+            "submit sets it in client mode beside a guarded warehouse, where a worker runs the driver";
+        GUARDED_DIRECTORY: String = Type { words: "a path", example: "/data/warehouse", ..TEXT }, Engine, "firesteel.cluster.guardedDirectory", "",
+            "the driver sets it to a warehouse on a disk that grants guard: RDDs and Hadoop's FileSystem reach that through the engine";
+        PROBED_PATHS: String = Type { words: "paths, one in each line", example: "/data/warehouse", ..TEXT }, Engine, "firesteel.doctor.paths", "",
+            "submit doctor sets it: in the place of an SQL script, the driver prints which of these paths users' code can open";
         DYNAMIC: bool = FLAG, Engine, "firesteel.dynamicAllocation.enabled", "false",
             "executors follow the work; this and the next five may also begin with spark.";
         DYNAMIC_MIN: u32 = COUNT, Engine, "firesteel.dynamicAllocation.minExecutors", "0",

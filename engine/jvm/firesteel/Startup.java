@@ -33,7 +33,8 @@ public final class Startup {
     }
 
     /** A socket's address has only about 100 bytes, so it leads through a descriptor, or through a link. */
-    public static UnixDomainSocketAddress socketAddress(Path directory, String name) throws IOException {
+    public static UnixDomainSocketAddress socketAddress(String name) throws IOException {
+        Path directory = Path.of(System.getenv("FIRESTEEL_SOCKETS"));
         if (!USES_LINUX_FORMS) {
             Path holder = Files.createTempDirectory(Path.of("/tmp"), "firesteel-");
             socketLink = Files.createSymbolicLink(holder.resolve("link"), directory.toAbsolutePath());

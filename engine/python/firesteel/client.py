@@ -42,11 +42,11 @@ delegated = threading.local()
 
 
 class Driver:
-    """The driver that this process talks to, through a socket in `directory`. Sessions name it as `sc://HOST`."""
+    """The driver that this process talks to, through a socket in `sockets`. Sessions name it as `sc://HOST`."""
 
-    def __init__(self, directory: str, host: str, aliases: Iterable[str | None] = ()) -> None:
+    def __init__(self, directory: str, sockets: str, host: str, aliases: Iterable[str | None] = ()) -> None:
         self.directory, self.host, self._hosts = directory, host, {host, *aliases}
-        self._sockets = system.SocketDirectory(directory)
+        self._sockets = system.SocketDirectory(sockets)
         self._script = os.path.join(directory, "script.json")
         self._described: list[str] | None = None
         self._lock = threading.Lock()
@@ -114,7 +114,7 @@ def attach_submitted() -> None:
     """For a script that its driver has started."""
     masters = os.environ["FIRESTEEL_MASTER"].partition("://")[2].split(",")
     aliases = ["127.0.0.1", *(urlparse("//" + master).hostname for master in masters)]
-    driver = Driver(os.environ["FIRESTEEL_DRIVER"], "localhost", aliases)
+    driver = Driver(os.environ["FIRESTEEL_DRIVER"], os.environ["FIRESTEEL_SOCKETS"], "localhost", aliases)
     attach(driver)
     builder = SparkSession.Builder
     # The submission says where it runs. A script's .master("local[4]") is for its author's machine.

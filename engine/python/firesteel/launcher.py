@@ -86,7 +86,7 @@ class Gateway:
         self._paths = [path for path in hello["paths"] if path not in sys.path]
         sys.path[1:1] = self._paths
         os.environ["FIRESTEEL_FILES"] = hello["files"]
-        self._driver = client.Driver(hello["directory"], HOST)
+        self._driver = client.Driver(hello["directory"], hello["directory"], HOST)
         client.attach(self._driver)
 
     def _copy_stderr(self) -> None:

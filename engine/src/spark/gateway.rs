@@ -8,22 +8,27 @@ use std::error::Error;
 use std::io::{self, Write};
 
 pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
-    let Socket { directory, listener } = Socket::bind(&launch.application.scratch_dir)?;
-    let hello = serde_json::to_string(&Hello {
-        directory: &directory,
-        files: &launch.application.scratch_dir,
-        paths: super::interpreter::py_files(&launch).collect(),
-    })?;
-    let server = Server::start(launch, listener)?;
-    writeln!(io::stdout(), "{hello}")?;
-    // The pipe closes however that Python ends.
-    let closed = tokio::task::spawn_blocking(|| io::copy(&mut io::stdin(), &mut io::sink()));
+    let Socket { directory, listener } = Socket::bind(&launch)?;
+    let server = Server::start(launch.clone(), listener)?;
     let end = tokio::select! {
-        _ = closed => Ok(0),
+        attended = attend(&launch, &directory) => attended.map(|()| 0).map_err(Into::into),
         why = interruption(server.attached.view.clone()) => Err(why.into()),
     };
     server.stop(None).await;
     end
+}
+
+/// Tells that Python where the socket is, and returns when it has ended.
+pub async fn attend(launch: &PythonLaunch, directory: &std::path::Path) -> io::Result<()> {
+    let hello = serde_json::to_string(&Hello {
+        directory,
+        files: &launch.application.scratch_dir,
+        paths: super::interpreter::py_files(launch).collect(),
+    })?;
+    writeln!(io::stdout(), "{hello}")?;
+    // The pipe closes however that Python ends.
+    let _ = tokio::task::spawn_blocking(|| io::copy(&mut io::stdin(), &mut io::sink())).await;
+    Ok(())
 }
 
 #[derive(serde::Serialize)]

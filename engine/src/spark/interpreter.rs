@@ -1,6 +1,7 @@
 //! Which Python runs a script, and what it finds around it.
 
 use firesteel_common::PythonLaunch;
+use firesteel_common::sessions::SOCKETS_VARIABLE;
 use firesteel_common::settings::{PYTHON, TIME_ZONE, WORKING_DIRECTORY};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -36,7 +37,9 @@ pub fn command(launch: &PythonLaunch, own: &Path) -> io::Result<Command> {
 /// The variables and the working directory of an application in any language.
 pub fn set_surroundings(command: &mut Command, launch: &PythonLaunch) {
     let (conf, scratch) = (&launch.application.conf, &launch.application.scratch_dir);
-    command.env("FIRESTEEL_FILES", scratch);
+    command
+        .env("FIRESTEEL_FILES", scratch)
+        .env(SOCKETS_VARIABLE, super::server::sockets(scratch, launch.worker.is_some()));
     command.env("FIRESTEEL_APPLICATION_ID", launch.application.application.to_string());
     command.env("FIRESTEEL_MASTER", &launch.application.master);
     if let Some(worker) = &launch.worker {

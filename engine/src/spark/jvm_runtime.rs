@@ -3,6 +3,7 @@
 use super::environment::OWN;
 use firesteel_common::PythonLaunch;
 use firesteel_common::settings::{CLIENT_JARS, JAVA_HOME};
+use firesteel_os::confinement::confine;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -146,7 +147,9 @@ pub fn pyspark_directory(python: impl AsRef<OsStr>) -> Option<PathBuf> {
     const QUESTION: &str =
         "from importlib.machinery import PathFinder; print(PathFinder.find_spec('pyspark').origin)";
 
-    let answer = Command::new(python).args(["-c", QUESTION]).stdin(Stdio::null()).output().ok()?;
+    let mut command = Command::new(python);
+    confine(&mut command);
+    let answer = command.args(["-c", QUESTION]).stdin(Stdio::null()).output().ok()?;
     Some(Path::new(str::from_utf8(&answer.stdout).ok()?.trim()).parent()?.to_owned())
 }
 
@@ -179,6 +182,7 @@ fn own_jar(java: &Path, client: &[PathBuf], cache: &Path) -> Result<PathBuf, Jvm
     }
 
     let mut build = Command::new(java);
+    confine(&mut build);
     build.args(["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]);
     build.arg("-cp").arg(env::join_paths(client).map_err(io::Error::other)?).arg("Build.java");
     let built = build.current_dir(work.path()).stdin(Stdio::null()).output()?;

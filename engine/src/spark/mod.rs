@@ -10,10 +10,12 @@ mod job_claims;
 mod jvm_runtime;
 pub mod one_process;
 mod private_files;
+mod probe;
 pub(crate) mod program;
 mod progress;
 pub mod python;
 pub mod real_spark;
+mod remote;
 mod server;
 mod session;
 pub mod sql;
@@ -24,8 +26,8 @@ mod worker_files;
 
 use datafusion::execution::SessionStateBuilder;
 use firesteel_common::java_options::Jvm;
-use firesteel_common::settings::{CONNECTION, WORKING_DIRECTORY, WRITE_ID};
-use firesteel_common::{ExecutorLaunch, ProgramLaunch};
+use firesteel_common::settings::{CONNECTION, GUARDED_DIRECTORY, WORKING_DIRECTORY, WRITE_ID};
+use firesteel_common::{ExecutorLaunch, ProgramLaunch, warehouse};
 use firesteel_runtime::parcels::Shelf;
 use firesteel_runtime::session::TaskSetup;
 use firesteel_spark_functions as functions;
@@ -99,7 +101,11 @@ fn initial_settings(launch: &ProgramLaunch) -> BTreeMap<String, String> {
         ("spark.master", launch.master.clone()),
         ("spark.files.directory", launch.scratch_dir.display().to_string()),
     ];
-    for (key, value) in known {
+    let guarded =
+        launch.user.as_ref().and_then(|user| warehouse::on_disk(user.guarded_warehouse.as_deref()?));
+    for (key, value) in
+        known.into_iter().chain(guarded.map(|path| (GUARDED_DIRECTORY.about.name, path.to_owned())))
+    {
         settings.entry(key.to_owned()).or_insert(value);
     }
     settings

@@ -2,9 +2,11 @@
 //! takes the same place.
 
 use super::server::{Server, Socket};
-use crate::driver::{Attached, interruption};
+use crate::driver::interruption;
 use firesteel_common::PythonLaunch;
+use firesteel_common::remote_client::{RemoteClient, ScriptEnd};
 use firesteel_os::TiedChild;
+use firesteel_os::confinement::{Rights, confine};
 use rustix::process::{self, Pid, Signal};
 use std::error::Error;
 use std::os::unix::process::ExitStatusExt;
@@ -22,18 +24,26 @@ const GRACE: Duration = Duration::from_secs(3);
 /// Returns the script's exit code. Has to run on a thread that lives as long as the process: Python's death signal follows it.
 pub async fn run(mut launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     let is_interactive = launch.program.pyspark.as_ref().is_some_and(|script| script.is_interactive);
+    let is_remote = RemoteClient::of(&launch.application.conf).is_some();
+    if is_remote && launch.worker.is_some() {
+        return super::remote::run_driver(launch, is_interactive).await;
+    }
     if is_interactive && launch.worker.is_some() {
         return super::session::run(launch).await;
+    }
+    // Ctrl-C reaches a shell's whole group, and is meant for Python.
+    let _ignored =
+        (is_interactive && !launch.is_gateway).then(|| signal(SignalKind::interrupt())).transpose()?;
+    if is_remote {
+        return super::remote::run_client(launch, is_interactive).await;
     }
     if launch.is_gateway {
         return super::gateway::run(launch).await;
     }
-    // Ctrl-C reaches a shell's whole group, and is meant for Python.
-    let _ignored = is_interactive.then(|| signal(SignalKind::interrupt())).transpose()?;
     if firesteel_common::real_spark::is_chosen(&launch.application.conf) {
         return super::real_spark::run(launch).await;
     }
-    let Socket { directory, listener } = Socket::bind(&launch.application.scratch_dir)?;
+    let Socket { directory, listener } = Socket::bind(&launch)?;
     let command = match prepare(&mut launch, &directory).await.map_err(|error| error.to_string()) {
         Ok(command) => command,
         Err(message) => {
@@ -44,25 +54,35 @@ pub async fn run(mut launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     };
     let mut python = start(command, is_interactive)?;
     let server = Server::start(launch, listener)?;
-    let code = wait_for_end(&mut python, &server.attached, is_interactive).await?;
-    if code == 0
-        && !is_interactive
-        && let Err(open) = server.sessions.check_committed()
-    {
-        server.stop(Some(open.to_string())).await;
-        return Err(open.to_string().into());
-    }
+    let code = wait_for_end(&mut python, interruption(server.attached.view.clone()), is_interactive).await?;
+    let end = script_end(code, &directory).await;
+    let refusal = refusal(&server, &end, is_interactive);
+    server.stop(refusal.clone().or(end.failure)).await;
+    refusal.map_or(Ok(code), |refusal| Err(refusal.into()))
+}
+
+pub(super) async fn script_end(code: u8, directory: &Path) -> ScriptEnd {
     // Our package leaves the last line of a traceback there.
-    let failure = fs::read_to_string(directory.join("failure")).ok();
-    server.stop(failure.map(|failure| firesteel_common::redacted(&failure).into_owned())).await;
-    Ok(code)
+    let file = directory.join("failure");
+    let failure = Rights::User.blocking(move || fs::read_to_string(file).ok()).await.ok().flatten();
+    ScriptEnd { code, failure: failure.map(|failure| firesteel_common::redacted(&failure).into_owned()) }
+}
+
+/// Why a script that has ended well has failed all the same.
+pub(super) fn refusal(server: &Server, end: &ScriptEnd, is_shell: bool) -> Option<String> {
+    let open = (end.code == 0 && !is_shell).then(|| server.sessions.check_committed().err())??;
+    Some(open.to_string())
 }
 
 /// Returns the child's exit code. It is ended when the application is.
-pub(super) async fn wait_for_end(child: &mut Child, attached: &Attached, is_shell: bool) -> io::Result<u8> {
+pub(super) async fn wait_for_end<T>(
+    child: &mut Child,
+    interrupted: impl Future<Output = T>,
+    is_shell: bool,
+) -> io::Result<u8> {
     let status = tokio::select! {
         status = child.wait() => status?,
-        _ = interruption(attached.view.clone()) => match is_shell {
+        _ = interrupted => match is_shell {
             true => hang_up(child).await?,
             false => interrupt(child).await?,
         },
@@ -70,7 +90,7 @@ pub(super) async fn wait_for_end(child: &mut Child, attached: &Attached, is_shel
     Ok(status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or(0)) as u8)
 }
 
-async fn prepare(launch: &mut PythonLaunch, directory: &Path) -> Result<Command, Box<dyn Error>> {
+pub(super) async fn prepare(launch: &mut PythonLaunch, directory: &Path) -> Result<Command, Box<dyn Error>> {
     super::worker_files::provide(launch).await?;
 
     match super::jar::main_class(launch) {
@@ -85,6 +105,7 @@ pub(super) fn start(mut command: Command, is_shell: bool) -> Result<TiedChild, S
     if !is_shell {
         command.process_group(0);
     }
+    confine(command.as_std_mut());
     TiedChild::spawn(&mut command).map_err(|error| {
         let program = command.as_std().get_program().to_string_lossy();
         format!("cannot start {program}: {error}\nhint: --python names the Python that has PySpark")

@@ -4,12 +4,12 @@ use super::executors::Executors;
 use crate::driver::Attached;
 use crate::registry::CONNECTORS;
 use firesteel_common::PythonLaunch;
-use firesteel_common::sessions::SOCKET;
+use firesteel_common::sessions::{SOCKET, SOCKETS};
 use firesteel_os::SocketPath;
 use firesteel_spark_connect::Sessions;
 use std::error::Error;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use std::{fs, io};
 use tokio::net::UnixListener;
@@ -19,20 +19,33 @@ use tokio_stream::wrappers::UnixListenerStream;
 /// How long the last picture of the jobs may take to reach a master.
 const REPORT_PATIENCE: Duration = Duration::from_secs(2);
 
+/// The directory of a driver's sockets.
+pub fn sockets(scratch: &Path, is_on_worker: bool) -> PathBuf {
+    static UNGUESSABLE: LazyLock<String> =
+        LazyLock::new(|| format!("{SOCKETS}{}", uuid::Uuid::new_v4().simple()));
+
+    let own = scratch.join(SOCKET[0]);
+    if is_on_worker { own.join(&*UNGUESSABLE) } else { own }
+}
+
+pub fn listen(sockets: &Path, name: &str) -> io::Result<UnixListener> {
+    fs::create_dir_all(sockets)?;
+    UnixListener::bind(SocketPath::new(sockets, name)?.as_path())
+}
+
 pub struct Socket {
+    /// The driver's own.
     pub directory: PathBuf,
     pub listener: UnixListener,
 }
 
 impl Socket {
-    pub fn bind(scratch: &Path) -> io::Result<Self> {
-        let [private, name] = SOCKET;
-        let directory = scratch.join(private);
-        fs::create_dir(&directory)?;
-        let listener = UnixListener::bind(SocketPath::new(&directory, name)?.as_path())?;
+    pub fn bind(launch: &PythonLaunch) -> io::Result<Self> {
+        let ([private, name], scratch) = (SOCKET, &launch.application.scratch_dir);
+        let listener = listen(&sockets(scratch, launch.worker.is_some()), name)?;
         // Users' Python could read the application's token otherwise.
         firesteel_os::forbid_inspection()?;
-        Ok(Self { directory, listener })
+        Ok(Self { directory: scratch.join(private), listener })
     }
 }
 

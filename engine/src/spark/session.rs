@@ -23,7 +23,7 @@ const LINGER: Duration = Duration::from_secs(2);
 pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     let conf = &launch.application.conf;
     let limits = Limits { idle: SESSION_TIMEOUT.read(conf)?, wait: SESSION_WAIT.read(conf)? };
-    let connections = UnixListenerStream::new(Socket::bind(&launch.application.scratch_dir)?.listener);
+    let connections = UnixListenerStream::new(Socket::bind(&launch)?.listener);
     let attached = Attached::to_master(&launch.application, None)?;
     let mut settings = launch.submitted.clone();
     settings.extend(super::initial_settings(&launch.application));

@@ -5,7 +5,7 @@ use crate::driver::output::{OutputError, ResultWriter, Results};
 use crate::driver::{Attached, DriverError, console, interruption, shell};
 use crate::registry::CONNECTORS;
 use arrow::datatypes::SchemaRef;
-use firesteel_common::settings::RESULT_BUFFER;
+use firesteel_common::settings::{PROBED_PATHS, RESULT_BUFFER};
 use firesteel_common::shell::{Tables, typed_in_console};
 use firesteel_common::{DriverLaunch, ProgramLaunch, dialect, gives_access, names_a_secret};
 use firesteel_spark_session::{Batches, ScriptFault, ScriptSession};
@@ -26,6 +26,11 @@ pub fn open_session(application: ProgramLaunch, attached: Attached) -> (ScriptSe
 
 pub async fn run(launch: &DriverLaunch, script: String, attached: Attached) -> Result<(), DriverError> {
     dialect::check_recorded(&launch.conf).map_err(|error| DriverError::Failed(error.to_string()))?;
+    if let Some(paths) = launch.conf.get(PROBED_PATHS.about.name) {
+        return super::probe::run(paths)
+            .await
+            .map_err(|error| DriverError::Failed(format!("the probe failed: {error}")));
+    }
     let mut application = launch.application();
     if launch.is_shell {
         // Rows show as they come.
@@ -46,7 +51,9 @@ pub async fn run(launch: &DriverLaunch, script: String, attached: Attached) -> R
         if launch.is_shell {
             let run =
                 async |text: String, writer| print(launch, &session, &text, writer).await.map_err(failed);
-            return shell::serve(launch, &attached, run, async || tables(&session).await).await;
+            let socket = super::remote::shell_socket(launch).await.map_err(DriverError::Shell)?;
+            return shell::serve(launch, &attached, socket.into(), run, async || tables(&session).await)
+                .await;
         }
         if let Some(typed) = typed_in_console(&script) {
             console::begin(&attached.board, shown(typed));

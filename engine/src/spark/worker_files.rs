@@ -3,6 +3,7 @@
 
 use crate::store_files::{self, Operation};
 use firesteel_common::{ProgramLaunch, PythonLaunch, redacted};
+use firesteel_os::confinement::Rights;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -22,12 +23,13 @@ pub async fn provide(launch: &mut PythonLaunch) -> Result<(), String> {
         if is_url && *name == program.name {
             launch.script.clone_from(&target);
         }
-        let placed = match script.archives.get(name) {
-            Some(directory) => firesteel_archives::unpack(&original, &scratch.join(directory), u64::MAX),
+        let unpacked = script.archives.get(name).map(|directory| scratch.join(directory));
+        let placed = Rights::User.blocking(move || match unpacked {
+            Some(directory) => firesteel_archives::unpack(&original, &directory, u64::MAX),
             None if is_url => fs::rename(&original, &target),
             None => place(&original, &target, is_code),
-        };
-        match placed {
+        });
+        match placed.await.map_err(io::Error::other).flatten() {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::NotFound && is_library && name.ends_with(".jar") => {
                 eprintln!("warning: the driver's machine has no {path}, so that jar is skipped");

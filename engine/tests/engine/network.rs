@@ -133,7 +133,10 @@ impl WorkerSessions for Endless {
         &self,
         _: tonic::Request<Streaming<TunnelChunk>>,
     ) -> Result<tonic::Response<Self::TunnelStream>, Status> {
-        Ok(tonic::Response::new(stream::repeat(Ok(TunnelChunk { driver: None, data: vec![0; 64 << 10] }))))
+        Ok(tonic::Response::new(stream::repeat(Ok(TunnelChunk {
+            data: vec![0; 64 << 10],
+            ..TunnelChunk::default()
+        }))))
     }
 }
 

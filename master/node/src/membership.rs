@@ -379,6 +379,10 @@ pub fn list(cluster: &Cluster) -> v1::ListMembersResponse {
         enforces_owners: crate::owners::rules(cluster) > OwnerRules::Off,
         protects_data: crate::owners::rules(cluster) == OwnerRules::All,
         is_encrypted: cluster.security().is_some_and(|security| security.storage_key.is_some()),
+        key_file: cluster
+            .security()
+            .map(|security| security.key_file.display().to_string())
+            .unwrap_or_default(),
     }
 }
 

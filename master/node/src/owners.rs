@@ -59,12 +59,21 @@ pub fn rules(cluster: &Cluster) -> OwnerRules {
     cluster.security().map_or(OwnerRules::Off, MasterSecurity::owner_rules)
 }
 
+/// The cluster's warehouse, if its owners and grants count.
+pub fn guarded_warehouse<'a>(cluster: &Cluster, state: &'a ClusterState) -> Option<&'a str> {
+    state.warehouse().location().filter(|_| rules(cluster) == OwnerRules::All)
+}
+
 /// What an application's processes are told of its owner.
-pub fn application_user(cluster: &Cluster, state: &ClusterState, name: &str) -> v1::ApplicationUser {
-    let warehouse = state.warehouse().location().filter(|_| rules(cluster) == OwnerRules::All);
+pub fn application_user(
+    cluster: &Cluster,
+    state: &ClusterState,
+    spec: &ApplicationSpec,
+) -> v1::ApplicationUser {
     v1::ApplicationUser {
-        name: name.to_owned(),
-        is_admin: cluster.security().is_some_and(|security| security.tokens.is_admin(name)),
-        guarded_warehouse: warehouse.map(str::to_owned),
+        name: spec.user.clone(),
+        is_admin: cluster.security().is_some_and(|security| security.tokens.is_admin(&spec.user)),
+        guarded_warehouse: guarded_warehouse(cluster, state).map(str::to_owned),
+        is_trusted: spec.has_trusted_driver(),
     }
 }

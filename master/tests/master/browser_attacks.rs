@@ -155,7 +155,7 @@ async fn hostile_text_is_text_on_every_page() {
     logs.put(&format!("first\n{HOSTILE}\nlast\n"));
     let axis =
         v1::SandboxAxis { axis: HOSTILE.into(), state: "OFF".into(), reason: HOSTILE.into(), best: false };
-    let sandbox = v1::Sandbox { label: HOSTILE.into(), axes: vec![axis] };
+    let sandbox = v1::Sandbox { label: HOSTILE.into(), axes: vec![axis], ..Default::default() };
     let mut worker = FakeWorker::attach_with(&master, "worker-1", 1, logs.port, Some(sandbox)).await.unwrap();
     let hash = master.upload(HOSTILE.as_bytes()).await.unwrap();
     let spec = v1::ApplicationSpec {

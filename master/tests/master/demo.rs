@@ -107,7 +107,7 @@ impl Demo {
             axis("network", "OFF", "not asked for"),
             axis("disk", "POLLED", "its directories are measured four times a second"),
         ];
-        soft.set_sandbox(&session, Sandbox { label: "namespaces+cgroup".into(), axes });
+        soft.set_sandbox(&session, Sandbox { label: "namespaces+cgroup".into(), axes, ..Default::default() });
         let state = &self.cluster.state;
         let live = state.worker(&self.worker).unwrap().live.iter();
         let usage = ProcessUsage { cpu_ms: 41_200, memory_bytes: 610 << 20, memory_peak_bytes: 790 << 20 };

@@ -188,7 +188,7 @@ async fn an_application_runs_only_where_it_is_isolated_as_it_demands() {
     let master = Master::start().await;
     let files =
         v1::SandboxAxis { axis: "files".into(), state: "ENFORCED".into(), best: true, ..Default::default() };
-    let sandbox = v1::Sandbox { label: "landlock".into(), axes: vec![files] };
+    let sandbox = v1::Sandbox { label: "landlock".into(), axes: vec![files], ..Default::default() };
     let mut worker = FakeWorker::attach_with(&master, "worker-1", 1, 1, Some(sandbox)).await.unwrap();
     let demanding = |axis: &str| {
         let conf = [("firesteel.sandbox.require".to_owned(), axis.to_owned())].into_iter().collect();

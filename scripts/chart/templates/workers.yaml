@@ -40,6 +40,12 @@ spec:
             - --cores={{ $worker.cores }}
             - --memory={{ $offeredMi }}m
             - --drain-within={{ $worker.drainSeconds }}s
+            {{- range $worker.dataDirs }}
+            - {{ printf "--data-dir=%s" . | quote }}
+            {{- end }}
+            {{- if $worker.warehouseKeysSecret }}
+            - --warehouse-keys=/var/lib/firesteel/warehouse-keys/keys
+            {{- end }}
             {{- range $worker.passEnv }}
             - {{ printf "--pass-env=%s" . | quote }}
             {{- end }}
@@ -68,6 +74,9 @@ spec:
             - {name: tmp, mountPath: /tmp}
             - {name: home, mountPath: /home/firesteel}
             - {name: security, mountPath: /etc/firesteel, readOnly: true}
+            {{- if $worker.warehouseKeysSecret }}
+            - {name: warehouse-keys, mountPath: /var/lib/firesteel/warehouse-keys, readOnly: true}
+            {{- end }}
             {{- range $worker.volumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -77,6 +86,10 @@ spec:
         - {name: home, emptyDir: {}}
         - name: security
           secret: {secretName: {{ quote $worker.secret }}, defaultMode: 0440}
+        {{- with $worker.warehouseKeysSecret }}
+        - name: warehouse-keys
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        {{- end }}
         {{- range $worker.volumes }}
         - {{ toJson . }}
         {{- end }}

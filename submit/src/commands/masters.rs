@@ -230,6 +230,7 @@ mod tests {
             enforces_owners: false,
             protects_data: false,
             is_encrypted: false,
+            key_file: String::new(),
             members: vec![
                 member("a1b2c3d4e5f60718", MemberRole::Leader, 12_000, Some(0)),
                 member("b1b2c3d4e5f60718", MemberRole::Follower, 11_990, Some(120)),

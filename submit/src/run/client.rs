@@ -3,7 +3,10 @@
 use super::driver::Driver;
 use super::kill_on_exit::{Watchdog, is_airflows_task};
 use super::submission::{repetition_hint, submit};
-use super::{Interrupts, Manager, Run, end_verb, next_redraw, outcome, presence, report_sight, sleep_until};
+use super::{
+    Interrupts, Manager, Run, end_verb, next_redraw, outcome, presence, remote_driver, report_sight,
+    sleep_until,
+};
 use crate::exit::{Exit, Failure};
 use crate::master::{Sight, client as client_of};
 use crate::output::{Output, Reporter, Stream, stdout_reader_is_gone};
@@ -91,11 +94,22 @@ async fn run_program(
         token: submitted.token.clone(),
         executors: None,
     };
+    let mut stderr = None;
     let presence = match &run.manager {
+        Manager::Cluster(cluster) if run.has_remote_driver() => {
+            stderr = Some(tokio::task::spawn_local(remote_driver::show_stderr(
+                cluster.clone(),
+                hello.application_id,
+            )));
+            None
+        }
         Manager::Cluster(cluster) => Some(tokio::spawn(presence::keep(cluster.clone(), hello))),
         Manager::Local(_) => None,
     };
     let result = attend(run, &submitted, &mut driver, reporter, interrupts).await;
+    if let Some(stderr) = stderr {
+        drop(tokio::time::timeout(Duration::from_secs(1), stderr).await);
+    }
     presence.iter().for_each(JoinHandle::abort);
     (Some(driver), result)
 }
@@ -199,7 +213,7 @@ async fn wait(
     interrupts: &mut Interrupts,
 ) -> Result<End, Stop> {
     let (sender, mut sights) = mpsc::channel(16);
-    let watching = run.watch(&submitted.application_id, driver, sender);
+    let watching = run.watch(&submitted.application_id, Some(driver), sender);
     let mut copying =
         driver.stdout().map(|stdout| Box::pin(copy(stdout, Output::new(Stream::Stdout, reporter.bar()))));
     let mut sudden: Option<Sudden> = None;
@@ -268,8 +282,17 @@ fn tell_end(
             None
         }
     };
+    let (has_remote_driver, was_killed) =
+        (run.has_remote_driver(), matches!(end, ProcessEnd::Signaled { .. }));
     async move {
         let cluster = cluster?;
+        // Our child has told the driver on the worker, unless it was killed.
+        if has_remote_driver {
+            if was_killed {
+                drop(super::kill_on(&cluster, &request.application_id, false).await);
+            }
+            return None;
+        }
         let report = async |leader| client_of(&leader).report_driver_end(request.clone()).await;
         // An attempt whose answer was lost may have been the one that ended it.
         let mut is_first = true;

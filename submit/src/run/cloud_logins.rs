@@ -81,10 +81,10 @@ pub fn add_aws(conf: &mut Conf, usage: Use, is_cluster_mode: bool) {
     {
         warn(
             &format!(
-                "the keys of this machine's AWS login expire in {}, and in cluster mode nobody renews them",
+                "the keys of this machine's AWS login expire in {}, and a driver on a worker cannot renew them",
                 display::duration(left)
             ),
-            "a longer or a repeated job needs client mode, or workers with a login of their own",
+            "a longer or a repeated job needs workers with a login of their own, or client mode on a cluster without grants",
         );
     }
 }

@@ -29,8 +29,11 @@ pub async fn run(run: &Run, reporter: &mut Reporter, interrupts: &mut Interrupts
             .hint(repetition_hint(&run.key))),
     };
     let id = submitted.application_id;
-    let driver_id =
-        id.parse::<ApplicationId>().ok().filter(|_| run.defaults.prints_driver_id).map(|id| id.driver_id());
+    let driver_id = id
+        .parse::<ApplicationId>()
+        .ok()
+        .filter(|_| run.defaults.prints_driver_id && !run.has_remote_driver())
+        .map(|id| id.driver_id());
     if let Some(driver_id) = &driver_id {
         // Schedulers take the first such id in the output, also with --quiet.
         drop(writeln!(std::io::stderr(), "Driver successfully submitted as {driver_id}"));
@@ -52,9 +55,13 @@ pub async fn run(run: &Run, reporter: &mut Reporter, interrupts: &mut Interrupts
     result
 }
 
-/// Airflow would ask YARN or Kubernetes to kill the job, which know nothing of it.
+/// Client mode ends with `submit`. Airflow would ask YARN or Kubernetes to kill the job, which know nothing of it.
 fn kills_on_exit(run: &Run) -> bool {
-    run.settings.kill_on_exit.unwrap_or_else(|| run.settings.instead_of.is_some() && is_airflows_task())
+    run.has_remote_driver()
+        || run
+            .settings
+            .kill_on_exit
+            .unwrap_or_else(|| run.settings.instead_of.is_some() && is_airflows_task())
 }
 
 type LogCopy = Pin<Box<dyn Future<Output = Result<(), Failure>>>>;

@@ -92,6 +92,14 @@ impl Driver {
             authorities: run.authorities.clone(),
             user: submitted.user.clone().map(Into::into),
         };
+        if run.has_remote_driver() {
+            super::remote_driver::stand_in(
+                run.cluster("a driver on a worker")?,
+                &submitted.application_id,
+                scratch.path(),
+            )
+            .map_err(|error| local("cannot listen in the driver's place", &error))?;
+        }
         if program.pyspark.is_some() {
             let launch = firesteel_common::PythonLaunch::new(
                 launch,

@@ -10,6 +10,7 @@ pub mod kerberos;
 mod kill_on_exit;
 mod local;
 mod presence;
+mod remote_driver;
 mod scratch;
 mod shell;
 mod submission;
@@ -32,6 +33,7 @@ use crate::shadow::ShadowRun;
 use crate::user;
 use driver::Driver;
 use firesteel_common::protections::{self, Exposure};
+use firesteel_common::remote_client::RemoteClient;
 use firesteel_common::settings::{CLUSTER_WAREHOUSE, Property, WORKING_DIRECTORY};
 use firesteel_common::{Authorities, DeployMode, Redaction, real_spark};
 use firesteel_proto::v1::{
@@ -114,14 +116,14 @@ impl Run {
     }
 
     /// Follows a client-mode application.
-    fn watch(&self, id: &str, driver: &Driver, sights: mpsc::Sender<Sight>) -> JoinHandle<()> {
+    fn watch(&self, id: &str, driver: Option<&Driver>, sights: mpsc::Sender<Sight>) -> JoinHandle<()> {
         match &self.manager {
             Manager::Cluster(cluster) => {
                 tokio::spawn(crate::master::watch(cluster.clone(), id.to_owned(), sights))
             }
             Manager::Local(local) => tokio::spawn(local.clone().watch(
                 self.settings.spec.clone(),
-                driver.scratch().to_owned(),
+                driver.map(|driver| driver.scratch().to_owned()).unwrap_or_default(),
                 sights,
             )),
         }
@@ -193,6 +195,28 @@ impl Run {
         spec.validate().map_err(Failure::usage)
     }
 
+    /// A guarded warehouse is not for a driver on this machine, so a worker gets that.
+    async fn place_driver(&mut self) -> Result<(), Failure> {
+        let spec = &self.settings.spec;
+        let could_move = spec.deploy_mode == DeployMode::Client
+            && spec.kind.needs_executors()
+            && !spec.runs_on_spark()
+            && self.authorities.is_some()
+            && self.containers.is_none()
+            && self.shadow.is_none();
+        if could_move && self.cluster("security")?.leader().await?.guards_warehouse {
+            let is_sql_shell = matches!(self.application.work, crate::application::Work::Shell);
+            RemoteClient { is_sql_shell, is_spark_sql: self.defaults.is_hive_cli }
+                .add_to(&mut self.settings.spec.conf);
+        }
+        Ok(())
+    }
+
+    /// Whether the submission is in client mode, and yet a worker runs its driver.
+    fn has_remote_driver(&self) -> bool {
+        self.settings.spec.deploy_mode == DeployMode::Client && self.settings.spec.has_remote_client()
+    }
+
     async fn add_cloud_logins(&mut self, is_for_cluster: bool) {
         let mut places = Vec::from_iter(self.settings.spec.conf.values().cloned());
         let has_login = |name: &str| {
@@ -213,10 +237,15 @@ impl Run {
         };
         let (of_aws, of_google) = (usage(keys::names_s3), usage(keys::names_google));
 
+        let has_remote_driver = self.has_remote_driver();
         let spec = &mut self.settings.spec;
         // In local mode no secret leaves the machine, whatever the script names.
         let of_aws = if is_for_cluster { of_aws } else { Use::Possible };
-        add_aws(&mut spec.conf, of_aws, is_for_cluster && spec.deploy_mode == DeployMode::Cluster);
+        add_aws(
+            &mut spec.conf,
+            of_aws,
+            is_for_cluster && (has_remote_driver || spec.deploy_mode == DeployMode::Cluster),
+        );
         if is_for_cluster {
             cloud_logins::add_google(&mut spec.conf, of_google);
         }
@@ -240,6 +269,7 @@ impl Run {
     /// Runs it to its end, or to the point where `submit` has nothing more to do.
     pub async fn run(mut self) -> Result<Exit, Failure> {
         self.complete().await?;
+        self.place_driver().await?;
         let is_for_cluster = matches!(self.manager, Manager::Cluster(_));
         let tokens = if is_for_cluster { kerberos::Tokens::ForUser } else { kerberos::Tokens::None };
         kerberos::log_in(&mut self.settings.spec.conf, tokens)?;
@@ -270,6 +300,10 @@ impl Run {
         let ended = match self.settings.spec.deploy_mode {
             _ if matches!(self.application.work, crate::application::Work::Shell) => {
                 shell::run(&self, &mut reporter, &mut interrupts).await
+            }
+            // An SQL script does nothing on this machine.
+            DeployMode::Client if self.has_remote_driver() && self.settings.spec.kind.reports_result() => {
+                cluster::run(&self, &mut reporter, &mut interrupts).await
             }
             DeployMode::Client => client::run(&self, &mut reporter, &mut interrupts).await,
             DeployMode::Cluster => cluster::run(&self, &mut reporter, &mut interrupts).await,

@@ -157,6 +157,7 @@ struct Submission<'a> {
 impl<'a> Submission<'a> {
     fn new(run: &'a Run, ticket: u64) -> Self {
         let sources = match run.settings.spec.deploy_mode {
+            DeployMode::Client if run.has_remote_driver() => run.application.sources_for_remote_driver(),
             DeployMode::Client => Vec::new(),
             DeployMode::Cluster => run.application.sources(),
         };
@@ -166,6 +167,9 @@ impl<'a> Submission<'a> {
     /// The specification with the hashes of everything that was uploaded.
     fn spec(&self) -> ApplicationSpec {
         let mut spec = self.run.settings.spec.clone();
+        if self.run.has_remote_driver() {
+            spec.deploy_mode = DeployMode::Cluster;
+        }
         let mut hashes = self.hashes.iter().cloned();
         let program = self.run.settings.spec.program();
         let is_uploaded = |name: &str| program.and_then(|program| program.worker_path(name)).is_none();

@@ -257,6 +257,12 @@ type Stream<T> = Pin<Box<dyn tokio_stream::Stream<Item = Result<T, Status>> + Se
 
 #[tonic::async_trait]
 impl Client for State {
+    type ReachDriverStream = Stream<TunnelChunk>;
+
+    async fn reach_driver(&self, _: Request<Streaming<TunnelChunk>>) -> Answer<Self::ReachDriverStream> {
+        Err(Status::unimplemented("it has no workers"))
+    }
+
     async fn upload_artifact(
         &self,
         request: Request<Streaming<ArtifactChunk>>,

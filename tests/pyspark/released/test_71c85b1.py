@@ -70,7 +70,8 @@ def cluster(secured):
     secured.start_master(MASTER_KEYS)
     (SHOP / "on-worker.py").write_text('import os, pyspark\nprint(os.environ["SITE"])\n')
     secured.variables["SITE"] = "north"
-    secured.start_worker(f"--security-dir={SECURITY}/worker", "--label=zone=a", "--pass-env=SITE")
+    # The upgrade step for a job's own files. The warehouse lies in that directory, too.
+    secured.start_worker(f"--security-dir={SECURITY}/worker", f"--data-dir={SHOP}", "--label=zone=a", "--pass-env=SITE")
     return secured
 
 

@@ -4,9 +4,6 @@ use firesteel_security::{OwnerRules, set_owners};
 use firesteel_tests::cluster::{Cluster, Run};
 use firesteel_tests::port::Port;
 use firesteel_tests::pyspark;
-use firesteel_tests::status::ask;
-use std::fs::Permissions;
-use std::os::unix::fs::PermissionsExt;
 
 struct Team(Cluster);
 
@@ -117,21 +114,25 @@ fn others_list_a_table_that_was_overwritten_with_other_columns() {
 }
 
 #[test]
-fn tables_that_grants_do_not_guard_are_told() {
+fn tables_that_grants_do_not_guard_are_told_or_refused() {
     let Some(team) = Team::start() else { return };
     let create = |table: &str, flags: &[&str]| {
         let mut command = team.0.submit(flags);
         command.args(["-e", &format!("CREATE TABLE {table} AS SELECT 1 AS id")]);
-        Run::of(team.0.equip(&mut command, "ana").current_dir(team.0.dir()).output().unwrap())
+        Run::of(team.0.equip(&mut command, "ana").current_dir(team.0.dir().join("data")).output().unwrap())
     };
     assert!(!create("guarded", &[]).stderr.contains("no grant guards it"));
     assert_eq!(create("tried", &["--master=local"]).code, 0);
     let told = create("unguarded", &[]).stderr;
     assert!(told.contains("where no grant guards it"), "{told}");
 
-    std::fs::set_permissions(team.0.dir().join("warehouse"), Permissions::from_mode(0o777)).unwrap();
-    let told = team.0.run_as("ana", &["doctor"]).stdout;
-    assert!(told.contains("warn  grants"), "{told}");
+    let elsewhere = format!("LOCATION '{}/data/legal'", team.0.dir().display());
+    team.fails("ana", &format!("CREATE DATABASE legal {elsewhere}"), "grants cannot guard");
+    team.fails(
+        "ana",
+        &format!("CREATE DATABASE legal; ALTER DATABASE legal SET {elsewhere}"),
+        "grants cannot guard",
+    );
 }
 
 #[test]
@@ -168,54 +169,4 @@ fn nobody_removes_the_table_of_a_started_sync() {
 
     sync("STOP SYNC pay");
     team.runs("ana", "DROP TABLE hr.pay");
-}
-
-const OPENS_FILES: &str = r#"
-import contextlib, glob, sys
-from pyspark.sql import SparkSession
-root = sys.argv[1]
-
-def rights(_):
-    def opens(pattern, mode):
-        try:
-            open(glob.glob(f"{root}/{pattern}")[0], mode).close()
-            return mode
-        except (OSError, IndexError):
-            return "-"
-    patterns = ["private/*.parquet", "read/*.parquet", "open/*.parquet", ".dropped/*/*.parquet", "_tables/read.json"]
-    return " ".join(opens(pattern, "r") + opens(pattern, "a") for pattern in patterns)
-
-print(rights(0))
-sc = SparkSession.builder.getOrCreate().sparkContext
-print(sc.range(1).map(rights).first())
-with contextlib.suppress(PermissionError):
-    assert sc.binaryFiles(f"{root}/*/*.parquet").count() == 3
-"#;
-
-#[test]
-fn the_sandbox_holds_against_a_script_that_opens_the_files() {
-    let Some(team) = Team::start() else { return };
-    if !ask(&team.0, &["workers"]).to_string().contains("mount") {
-        return firesteel_tests::not_tested("hidden tables: there are no mount namespaces here");
-    }
-    let tables =
-        ["private", "read", "open", "gone"].map(|name| format!("CREATE TABLE {name} AS SELECT 1 AS id;"));
-    team.runs(
-        "ana",
-        &(tables.concat() + "GRANT SELECT ON read TO PUBLIC; GRANT MODIFY ON open TO ben; DROP TABLE gone"),
-    );
-
-    for (user, expected) in [("ben", "-- r- ra -- r-\n"), ("ana", "ra ra ra ra ra\n")] {
-        let flags = ["--deploy-mode=cluster", "--num-executors=1"];
-        let mut command = pyspark::submit(&team.0, &flags, &team.0.script("open.py", OPENS_FILES));
-        command.arg(team.0.dir().join("warehouse"));
-        assert_eq!(pyspark::printed(team.0.equip(&mut command, user)), expected.repeat(2));
-    }
-    assert_eq!(
-        team.runs(
-            "ben",
-            "CREATE TABLE own AS SELECT * FROM read; DROP TABLE own; UNDROP TABLE own; SELECT * FROM own"
-        ),
-        "id\n1\n"
-    );
 }

@@ -209,6 +209,10 @@ impl Team {
                     v1::ChangeStandingRequest { name: "yearly".to_owned(), change, ..Default::default() },
                 )
             }
+            "Client/ReachDriver" => {
+                let driver = Some(v1::ProcessId { application_id, name: "driver-0".to_owned() });
+                self.call(user, right, v1::TunnelChunk { driver, ..Default::default() })
+            }
             "Client/ReportDriverEnd" => {
                 let end = Some((&firesteel_common::ProcessEnd::Exited { code: 0 }).into());
                 self.call(
@@ -303,13 +307,14 @@ for line in open(sys.argv[1]).read().splitlines():
         print(next((outcome for words, outcome in outcomes.items() if words in str(error)), repr(str(error))))
 "#;
 
-/// In client mode, so that no sandbox refuses what the driver lets through. Each user gets a database of ana's.
+/// Each user gets a database of ana's.
 #[test]
 fn statements_about_tables_follow_the_table() {
     let users = ["ben", "reader", "writer", "ana", "admin"];
     let Some(cluster) = pyspark::with_workers(Cluster::start_for_team(&users[..4]), 1) else { return };
     let filled = |right: &Right, user: &str| {
         let text = right.request.replace("$dir", "$top/warehouse/$db.db");
+        let text = text.replace("$data", "$top/data");
         text.replace("$top", &cluster.dir().to_string_lossy()).replace("$db", &format!("for_{user}"))
     };
     let run = |user: &str, lines: Vec<String>| {

@@ -27,7 +27,17 @@ fn query(cluster: &Cluster) -> PathBuf {
     cluster.script("join.sql", &sql)
 }
 
-/// The same from one process.
+/// A cluster whose jobs reach the tables of [`query`].
+fn with_tables(masters: usize, workers: usize) -> Cluster {
+    let mut cluster = Cluster::start_secured(masters, 0, 2);
+    cluster.worker_args.push(format!("--data-dir={}", TPCH.data(0.01).display()));
+    for _ in 0..workers {
+        cluster.add_worker();
+    }
+    cluster
+}
+
+/// The rows of one process.
 fn expected(script: &Path) -> String {
     let local = Command::new(binary("firesteel-engine")).args(["local", "-o", "csv"]).arg(script).output();
     let rows = Run::of(local.unwrap());
@@ -37,7 +47,7 @@ fn expected(script: &Path) -> String {
 
 #[test]
 fn queries_run_in_every_mode() {
-    let cluster = Cluster::start_secured(1, 2, 2);
+    let cluster = with_tables(1, 2);
     let script = query(&cluster);
     let rows = expected(&script);
     assert!(rows.lines().count() > 2, "{rows}");
@@ -53,7 +63,7 @@ fn queries_run_in_every_mode() {
 
 #[test]
 fn several_masters_trust_each_other_and_take_over() {
-    let mut cluster = Cluster::start_secured(3, 1, 2);
+    let mut cluster = with_tables(3, 1);
     let script = query(&cluster);
     let rows = expected(&script);
     assert_eq!(cluster.csv("cluster", &script, &[]), rows);
@@ -104,7 +114,7 @@ fn whoever_may_not_is_told_so_with_code_3() {
 
 #[test]
 fn tokens_and_keys_stay_in_their_files() {
-    let cluster = Cluster::start_secured(1, 1, 2);
+    let cluster = with_tables(1, 1);
     let script = endless(&cluster);
     let child =
         Started::of(cluster.submit(["--deploy-mode", "cluster", "--num-executors", "1"]).arg(&script));
@@ -133,7 +143,7 @@ fn tokens_and_keys_stay_in_their_files() {
 /// What a call without a proof gets: at a worker's logs and map outputs, and at an executor.
 #[test]
 fn workers_and_executors_answer_their_own_alone() {
-    let cluster = Cluster::start_secured(1, 1, 2);
+    let cluster = with_tables(1, 1);
     let script = endless(&cluster);
     let child =
         Started::of(cluster.submit(["--deploy-mode", "cluster", "--num-executors", "1"]).arg(&script));

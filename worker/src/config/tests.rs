@@ -78,12 +78,9 @@ fn what_is_needed_cannot_be_hidden() {
     std::os::unix::fs::symlink(path("all"), path("link")).unwrap();
     let new = |more: &[&str]| Config::new(&args(more), dir.path());
     let twice = new(&["--hide", "/a,/b", "--hide", "/c", "--security-dir", "/s/worker"]).unwrap();
-    for hidden in ["/a", "/b", "/c", "/s/worker", "/s/authority", "/s/master", "/s/admin"] {
+    for hidden in ["/a", "/b", "/c", "/s/worker"] {
         assert!(twice.sandbox.hidden.contains(&hidden.into()), "{hidden}: {:?}", twice.sandbox.hidden);
     }
-    // What was not made by init-security has no such neighbours.
-    let other = new(&["--security-dir", "/s/security"]).unwrap().sandbox.hidden;
-    assert_eq!(other, [Path::new("/s/security")]);
     for hidden in ["all", "link", "all/tables"] {
         let error = new(&["--data-dir", &path("all/tables"), "--hide", &path(hidden)]).unwrap_err();
         assert!(matches!(error, ConfigError::Hide { what: "--data-dir", .. }), "{hidden}: {error}");
@@ -91,6 +88,22 @@ fn what_is_needed_cannot_be_hidden() {
     assert!(new(&["--hide", &dir.path().display().to_string()]).is_err());
     assert!(new(&["--hide", "/"]).is_err());
     assert!(new(&["--work-dir", &path("all/w"), "--hide", &path("all")]).is_ok());
+}
+
+#[test]
+fn with_security_a_job_starts_from_no_access() {
+    let dir = directory();
+    for (more, expected) in [
+        (&[][..], (false, None)),
+        (&["--security-dir=/s"], (true, Some(0))),
+        (&["--security-dir=/s", "--data-dir=/usr"], (true, Some(1))),
+        (&["--security-dir=/s", "--insecure-jobs=false"], (true, Some(0))),
+        (&["--security-dir=/s", "--insecure-jobs"], (false, None)),
+        (&["--security-dir=/s", "--sandbox=none"], (false, None)),
+    ] {
+        let wishes = Config::new(&args(more), dir.path()).unwrap().sandbox;
+        assert_eq!((wishes.is_closed, wishes.data_dirs.map(|dirs| dirs.len())), expected, "{more:?}");
+    }
 }
 
 #[test]

@@ -19,6 +19,7 @@ fn assignment(epoch: u64, ids: &[ProcessId]) -> Assignment {
         incarnation: 0,
         ends_with_lease: false,
         user: None,
+        warehouse: String::new(),
     };
     Assignment {
         epoch: Epoch(epoch),

@@ -73,10 +73,10 @@ fn what_an_executor_needs_works_everywhere() {
             assert_eq!(outcome, "possible", "{}: {what}", level.name);
         }
         assert_eq!((ended.end, &ended.excess), (End::ExitCode(0), &None), "{}", level.name);
-        // What is written to directories of tables is for others, too; anywhere else it is as open as what the worker writes.
+        // What a user of `--run-as` writes to directories of tables is for others, too; all else is as open as what the worker writes.
         let mode = |path| std::fs::metadata(ended.fixture.path(path)).unwrap().permissions().mode() & 0o777;
         std::fs::write(ended.fixture.path("own"), "").unwrap();
-        let expected = if level.confined { 0o644 } else { mode("own") };
+        let expected = if level.confined && level.run_as.is_some() { 0o644 } else { mode("own") };
         assert_eq!(mode("tables/part-0"), expected, "{}", level.name);
     }
 }

@@ -344,6 +344,7 @@ impl Fixture {
             ports: None,
             refused_ports: BTreeSet::new(),
             run_as: level.run_as,
+            warehouse_group: None,
             drop_privileges: true,
             namespaces: level.namespaces,
             mounts: level.namespaces != Namespaces::None,
@@ -353,7 +354,7 @@ impl Fixture {
             files: FileRules {
                 is_read_only: false,
                 lent: Vec::new(),
-                tables: Default::default(),
+                engine_only: None,
                 devices: BTreeSet::new(),
                 work_dir: Some(path("w")),
                 own: vec![scratch_dir.clone(), path("w/shuffle/app-1")],

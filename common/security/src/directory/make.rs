@@ -317,6 +317,21 @@ mod tests {
     }
 
     #[test]
+    fn what_lies_beside_a_workers_keys_is_known() {
+        let place = tempfile::tempdir().unwrap();
+        let (dir, worker) = (place.path(), place.path().join(WORKER));
+        init(dir, &[]).unwrap();
+        assert_eq!(crate::made_with(&worker), [dir]);
+
+        std::fs::create_dir(dir.join("tables")).unwrap();
+        add_token(dir, User { name: "cleo".into(), access: Access::Admin, until: None }).unwrap();
+        let mut made = crate::made_with(&worker);
+        made.sort();
+        let names = ["admin", "authority", "cleo", "master", "operate", "view", "worker"];
+        assert_eq!(made, names.map(|name| dir.join(name)));
+    }
+
+    #[test]
     fn tokens_come_and_go() {
         let place = tempfile::tempdir().unwrap();
         let dir = place.path();

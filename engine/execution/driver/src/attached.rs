@@ -52,6 +52,7 @@ impl Attached {
             board.clone(),
         );
         if let Some(user) = launch.user.clone() {
+            firesteel_runtime::store::guard_files(&user)?;
             link.clone().caller(user).install();
         }
 

@@ -6,8 +6,7 @@ use firesteel_common::DriverLaunch;
 use firesteel_common::settings::{DYNAMIC, SHELL_IDLE_SECONDS};
 use firesteel_common::shell::{Answer, Request, Tables};
 use std::fs::File;
-use std::io::{self, BufWriter, Write};
-use std::os::fd::AsFd;
+use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -46,6 +45,7 @@ impl Write for Terminal {
 pub async fn serve(
     launch: &DriverLaunch,
     attached: &Attached,
+    socket: File,
     mut run: impl AsyncFnMut(String, ResultWriter<BufWriter<Terminal>>) -> Result<(), DriverError>,
     settle: impl AsyncFn() -> Tables,
 ) -> Result<(), DriverError> {
@@ -53,8 +53,8 @@ pub async fn serve(
         SHELL_IDLE_SECONDS.read(&launch.conf).map_err(firesteel_runtime::settings::InvalidSetting::from)?,
     );
     let is_dynamic = DYNAMIC.read(&launch.conf) == Ok(true);
-    let socket = Arc::new(File::from(io::stdin().as_fd().try_clone_to_owned().map_err(DriverError::Shell)?));
-    let (mut requests, mut given_back) = (requests(), None);
+    let socket = Arc::new(socket);
+    let (mut requests, mut given_back) = (requests(Arc::clone(&socket)), None);
     loop {
         let text = tokio::select! {
             biased;
@@ -91,10 +91,11 @@ pub async fn serve(
     }
 }
 
-fn requests() -> mpsc::UnboundedReceiver<Request> {
+fn requests(socket: Arc<File>) -> mpsc::UnboundedReceiver<Request> {
     let (sender, requests) = mpsc::unbounded_channel();
     std::thread::spawn(move || {
-        let mut read = io::stdin().lines().map_while(|line| serde_json::from_str(&line.ok()?).ok());
+        let mut read =
+            BufReader::new(socket).lines().map_while(|line| serde_json::from_str(&line.ok()?).ok());
         read.try_for_each(|request| sender.send(request))
     });
     requests

@@ -16,6 +16,7 @@ use firesteel_proto::v1::tasks_client::TasksClient;
 use firesteel_runtime::transport::ApplicationChannels;
 use firesteel_sources::codec::to_json;
 use firesteel_sources::directory::{self, Directory};
+use firesteel_sources::warehouse::file_access;
 use firesteel_sources::write::{CatalogChange, CommitMessage, DiskCommit, commit_with_catalog};
 use futures::future::join_all;
 use std::collections::BTreeMap;
@@ -509,10 +510,9 @@ fn is_broken(status: &Status) -> bool {
 
 /// In the driver. Opening a directory also has NFS forget what it has cached of it.
 async fn has_entries(directory: &Directory) -> bool {
-    let Ok(mut entries) = tokio::fs::read_dir(format!("/{}", directory.target().path)).await else {
-        return false;
-    };
-    matches!(entries.next_entry().await, Ok(Some(_)))
+    let path = format!("/{}", directory.target().path);
+    let looked = tokio::task::spawn_blocking(move || file_access::has_entries(path.as_ref()));
+    matches!(looked.await, Ok(Some(true)))
 }
 
 fn described(executor: &Executor) -> String {

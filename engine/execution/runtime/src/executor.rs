@@ -154,6 +154,7 @@ fn services(
     extend: TaskSetup,
     shelf: Shelf,
 ) -> Result<Routes, ExecutorError> {
+    launch.user.iter().try_for_each(crate::store::guard_files)?;
     let settings = Settings::parse(&launch.conf)?;
     let memory = session::operator_bytes(&settings, launch.memory_mib);
     let runtime = session::runtime(&settings, Some(memory), &launch.scratch_dir)?;

@@ -26,6 +26,7 @@ static FOOTERS: OnceLock<Arc<FileMetadataCache>> = OnceLock::new();
 /// A runtime whose operators share `memory_bytes` ([`operator_bytes`]) and spill under `scratch`; `None` leaves memory unbounded
 /// (planning in a driver).
 pub fn runtime(settings: &Settings, memory_bytes: Option<u64>, scratch: &Path) -> Result<Arc<RuntimeEnv>> {
+    let scratch = firesteel_os::confinement::private_directory().unwrap_or(scratch);
     let pool: Arc<dyn MemoryPool> = match memory_bytes {
         Some(bytes) => Arc::new(ThresholdPool::new(bytes as usize)),
         None => Arc::new(UnboundedMemoryPool::default()),

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_sources::directory::{Created, DiskStorage, ObjectStorage, Storage};
+use firesteel_sources::warehouse::file_access::{FileAccess, on_disk};
 use firesteel_types::Condition;
 use futures::TryStreamExt;
 use object_store::path::Path;
@@ -191,7 +192,7 @@ impl FileIO {
         if !location.is_local() || tokio::fs::metadata(&directory).await.is_ok() {
             return Ok(());
         }
-        tokio::fs::create_dir_all(&directory).await.map_err(|error| {
+        on_disk(directory.clone().into(), FileAccess::Write, |path| std::fs::create_dir_all(path)).await.map_err(|error| {
             storage(format!("{directory}: {error}\nhint: the driver writes a table's metadata, so its user has to be able to"))
         })?;
         let above = std::path::Path::new(location.path.as_ref()).ancestors().skip(1).take(3);

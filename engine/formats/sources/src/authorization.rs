@@ -89,7 +89,7 @@ pub fn check_grants<'a>(
     access: PathAccess,
 ) -> BoxFuture<'a, Result<()>> {
     Box::pin(async move {
-        match Caller::current().and_then(|caller| Guard::new(caller, runtime)) {
+        match Caller::current().and_then(|caller| Guard::new(&caller.user, runtime)) {
             Some(guard) => guard.check_paths(paths, access).await,
             None => Ok(()),
         }

@@ -10,11 +10,14 @@
 //! A description is written after a table's files and deleted before them, so a crash leaves files without a table, never a table
 //! without its rows.
 
+mod claims;
 mod description;
 mod dropped;
+pub mod file_access;
 mod functions;
 mod grants;
 mod guard;
+mod guarded_store;
 mod location;
 mod partitions;
 mod root;
@@ -24,6 +27,7 @@ pub use description::{refuse_secrets_of_database, refuse_secrets_of_table};
 pub use dropped::{ReplacedTable, says_external};
 pub use grants::{AclChange, Securable};
 pub(crate) use guard::Guard;
+pub use guarded_store::GuardedStore;
 pub use location::{WAREHOUSE_DIR, WarehouseSettings, below, normalized, overlap};
 pub use partitions::OwnPartitions;
 pub use storage::{Storage, require_writable};
@@ -89,7 +93,7 @@ impl Warehouse {
         notify: Notify,
         own_partitions: OwnPartitions,
     ) -> Self {
-        let root = |location| Root { location, storage: Storage::Durable(Arc::clone(&runtime)) };
+        let root = |location| Root::durable(location, Arc::clone(&runtime));
         let mut roots = settings.roots().into_iter();
         let first = root(roots.next().unwrap_or_default());
         let is_closed = settings.explicit.is_none()
@@ -98,7 +102,7 @@ impl Warehouse {
                 .is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
         let unsaved =
             Root { location: first.location.clone(), storage: Storage::Memory(Arc::new(InMemory::new())) };
-        let guard = Caller::current().and_then(|caller| Guard::new(caller, &runtime));
+        let guard = Caller::current().and_then(|caller| Guard::new(&caller.user, &runtime));
         Self {
             first,
             second: roots.next().map(root),
@@ -116,6 +120,13 @@ impl Warehouse {
             .chain(self.is_first_open.then_some(&self.first))
             .chain(&self.second)
             .collect()
+    }
+
+    /// What opens a table's files.
+    fn storage_at(&self, location: &str) -> &Storage {
+        let cluster =
+            self.second.as_ref().filter(|root| below(&normalized(location), &root.location).is_some());
+        &cluster.unwrap_or(&self.first).storage
     }
 
     /// Where a database's new tables go. Only the default database spans both directories.
@@ -217,8 +228,12 @@ impl Warehouse {
         from: &str,
         to: &str,
     ) -> Result<()> {
-        let storage = &self.first.storage;
-        self.first.storage.require_empty(to).await?;
+        let storage = self.storage_at(from);
+        storage.require_empty(to).await?;
+        let home = self.unchanged(old).await?.0;
+        for table in [old, new] {
+            self.claim(home, &table.database, &table.name).await?;
+        }
         let files = storage.files(from).await?;
         let copy = async {
             storage.copy(from, to, &files).await?;
@@ -247,6 +262,9 @@ impl Warehouse {
         }
         storage.delete_files(from, &files).await?;
         storage.delete_if_empty(from).await;
+        for table in [old, new] {
+            self.release(home, &table.database, &table.name).await;
+        }
         Ok(())
     }
 }
@@ -289,11 +307,8 @@ impl Catalog for Warehouse {
             return Err(CatalogError::InvalidName(database.name.clone()));
         }
         description::refuse_secrets_of_database(database)?;
-        if database.location.is_some() && self.guard_of(&self.first).is_some() {
-            self.notify(format!(
-                "{} has a LOCATION, so grants guard its tables' names, and not their files",
-                database.name
-            ));
+        if let Some(guard) = self.guard_of(&self.first) {
+            guard.check_database_location(&database.name, database.location.as_deref())?;
         }
 
         let is_created = self.find_database(&database.name).await?.is_none()
@@ -317,6 +332,10 @@ impl Catalog for Warehouse {
                 guard.check_admin(&format!("alter the database {}, which has no owner", now.name))?;
             }
             guard.check(Privilege::Manage, &format!("DATABASE {}", now.name), &[&acl])?;
+            guard.check_database_location(
+                &now.name,
+                new.location.as_deref().filter(|_| new.location != now.location),
+            )?;
         }
         match now == *old && (old == new || root.write_database(new, version).await?) {
             true => Ok(()),
@@ -368,13 +387,19 @@ impl Catalog for Warehouse {
             Some(database) => database.location,
             None => {
                 self.authorize_database(database, Privilege::Create).await?;
-                self.require_database(database).await?.location
+                let found = self.require_database(database).await?;
+                if let Some(guard) = self.guard_of(self.home(&found.name).await?) {
+                    guard.check_database_location(&found.name, found.location.as_deref())?;
+                }
+                found.location
             }
         };
         let location = format!("{}/{}", directory.unwrap_or_default(), name.to_lowercase());
-        self.first.storage.require_empty(&location).await?;
-        self.home(database).await?.require_writable(database)?;
-        self.first.storage.delete_if_unused(&location).await;
+        self.storage_at(&location).require_empty(&location).await?;
+        let home = self.home(database).await?;
+        home.require_writable(database)?;
+        self.claim(home, database, name).await?;
+        self.storage_at(&location).delete_if_unused(&location).await;
         Ok(location)
     }
 
@@ -406,6 +431,7 @@ impl Catalog for Warehouse {
         if !is_created {
             return Err(CatalogError::TableExists(table.full_name()));
         }
+        self.release(home, &table.database, &table.name).await;
 
         if self.second.as_ref().is_some_and(|cluster| cluster.location != home.location) {
             let unguarded = if self.guard.is_some() { ", where no grant guards it" } else { "" };
@@ -438,7 +464,7 @@ impl Catalog for Warehouse {
         }
         match old.managed_location() {
             Some(left) if new.files().is_none_or(|files| !location::overlap(left, &files.location)) => {
-                self.first.storage.delete_directory(left).await
+                self.storage_at(left).delete_directory(left).await
             }
             _ => Ok(()),
         }
@@ -473,15 +499,18 @@ impl Catalog for Warehouse {
         let (root, version) = self.unchanged(table).await?;
         // A database of an older release has no description, and must outlive its last table.
         if table.database != DEFAULT_DATABASE
-            && let (Storage::Durable(_), Some((database, None))) =
+            && let (Storage::Durable(_) | Storage::Guarded(_), Some((database, None))) =
                 (&root.storage, root.database(&table.database).await?)
         {
             root.write_database(&database, None).await?;
         }
+        self.claim(root, &table.database, &table.name).await?;
         if !root.storage.delete(&root.table_file(&table.database, &table.name), version).await? {
             return Err(CatalogError::Conflict(table.full_name()));
         }
-        self.truncate_table(table, None).await
+        self.truncate_table(table, None).await?;
+        self.release(root, &table.database, &table.name).await;
+        Ok(())
     }
 
     async fn list_functions(&self, database: &str) -> Result<Vec<String>> {
@@ -513,6 +542,6 @@ impl Catalog for Warehouse {
         if partition.is_some() && location::below(&location, &directory).is_none() {
             return Err(CatalogError::InvalidName(partition.unwrap_or_default().to_owned()));
         }
-        self.first.storage.delete_directory(&location).await
+        self.storage_at(&location).delete_directory(&location).await
     }
 }

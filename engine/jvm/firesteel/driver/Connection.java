@@ -4,7 +4,6 @@ import firesteel.Startup;
 import java.io.IOException;
 import java.net.SocketAddress;
 import java.net.UnixDomainSocketAddress;
-import java.nio.file.Path;
 import java.util.logging.Level;
 import java.util.logging.Logger;
 import org.apache.spark.sql.connect.client.SparkConnectClient;
@@ -29,8 +28,8 @@ public final class Connection {
 
     private Connection() {}
 
-    static void prepare(Path directory) throws IOException {
-        address = Startup.socketAddress(directory, "session");
+    static void prepare() throws IOException {
+        address = Startup.socketAddress("session");
         ORPHANS.setLevel(Level.OFF);
         System.setProperty("spark.remote", "sc://" + HOST);
     }

@@ -28,7 +28,7 @@ public final class Launcher {
         ClassLoader loader = new JarLoader(Startup.classPath(arguments[1]), false);
 
         Startup.configureLogging(directory);
-        Connection.prepare(directory);
+        Connection.prepare();
         Thread.currentThread().setContextClassLoader(loader);
 
         try {

@@ -18,7 +18,7 @@ public final class Worker {
         Path directory = Path.of(arguments[0]);
         Startup.configureLogging(directory);
         var listener = ServerSocketChannel.open(StandardProtocolFamily.UNIX);
-        listener.bind(Startup.socketAddress(directory, "socket"));
+        listener.bind(Startup.socketAddress("socket"));
         Startup.removeSocketLink();
 
         var hello = Map.of("pid", 0, "proc", Startup.procDirectory());

@@ -17,7 +17,7 @@ from pyspark.sql.utils import to_str
 
 from firesteel.classic.errors import java_error
 from firesteel.jvm.objects import JavaIterator, JavaList, JavaObject, Members, getters
-from firesteel.jvm.stores import Entry, LocalStore, ObjectStore
+from firesteel.jvm.stores import Entry, ObjectStore, local_disk
 from firesteel.jvm.streams import InputStream, OutputStream
 from firesteel.rdd import paths
 
@@ -244,7 +244,7 @@ class FileSystem(JavaObject):
         self._conf = conf
         self._root = root
         self._is_local = root == "file:"
-        self._store = LocalStore() if self._is_local else ObjectStore(conf._session, root)
+        self._store = local_disk(conf._session) if self._is_local else ObjectStore(conf._session, root)
         if not self._is_local:
             conf._check_shared()
 

@@ -12,6 +12,7 @@ import stat
 from typing import IO, Any, NamedTuple
 
 from firesteel import protocol
+from firesteel.rdd.paths import guarded_directory
 
 READ_BYTES = 8 << 20
 # An object is sent to the driver in one message.
@@ -115,6 +116,43 @@ class ObjectStore:
 
     def writer(self, path: str) -> IO[bytes]:
         return _Upload(self, path)
+
+
+class GuardedDisk:
+    """The local disk with a warehouse in `directory`, which only the driver may open."""
+
+    def __init__(self, session: Any, directory: str) -> None:
+        self._directory = directory
+        self._outside, self._inside = LocalStore(), ObjectStore(session, "file://")
+
+    def _of(self, path: str) -> LocalStore | ObjectStore:
+        return self._inside if f"{path}/".startswith(self._directory) else self._outside
+
+    def status(self, path: str) -> Entry | None:
+        return self._of(path).status(path)
+
+    def children(self, path: str) -> list[Entry]:
+        return self._of(path).children(path)
+
+    def make_directory(self, path: str) -> None:
+        self._of(path).make_directory(path)
+
+    def delete(self, entry: Entry) -> None:
+        self._of(entry.path).delete(entry)
+
+    def rename(self, entry: Entry, target: str) -> None:
+        self._of(entry.path).rename(entry, target)
+
+    def reader(self, entry: Entry) -> IO[bytes]:
+        return self._of(entry.path).reader(entry)
+
+    def writer(self, path: str) -> IO[bytes]:
+        return self._of(path).writer(path)
+
+
+def local_disk(session: Any) -> LocalStore | GuardedDisk:
+    directory = guarded_directory(session)
+    return GuardedDisk(session, directory) if directory else LocalStore()
 
 
 class _Download(io.RawIOBase):

@@ -42,12 +42,22 @@ def split(paths: str) -> list[str]:
 
 
 def is_in_store(ctx: SparkContext, path: str) -> bool:
-    """A path without a scheme is on `fs.defaultFS`."""
+    """Whether only the engine reaches it. A path without a scheme is on `fs.defaultFS`."""
     remote = [one for one in split(path) if not one.startswith("file:")]
     if any("://" in one or SCHEME.match(one) for one in remote):
         return True
 
-    return bool(remote) and not default_file_system(ctx._session).startswith("file:")
+    if remote and not default_file_system(ctx._session).startswith("file:"):
+        return True
+
+    guarded = guarded_directory(ctx._session)
+    return bool(guarded) and any(f"{absolute(ctx, one)}/".startswith(guarded) for one in split(path))
+
+
+def guarded_directory(session: Any) -> str:
+    """The warehouse with a slash at its end, if it is on a disk and grants guard it. Otherwise it is empty."""
+    directory: str | None = session.conf.get("firesteel.cluster.guardedDirectory", None)
+    return os.path.join(directory, "") if directory else ""
 
 
 def default_file_system(session: Any) -> str:

@@ -5,6 +5,7 @@ use crate::channel;
 use crate::failure::End;
 use crate::interpreter::Host;
 use crate::work::{Environment, Language};
+use firesteel_common::sessions::{SOCKETS, SOCKETS_VARIABLE};
 use firesteel_os::{MemoryGauge, SocketPath};
 use rustix::process::{self, Pid, Signal};
 use serde::Deserialize;
@@ -21,11 +22,16 @@ use tokio::net::UnixStream;
 use tokio::process::Command;
 use tokio::sync::watch;
 
-/// In a server's directory.
+/// In a server's directory of sockets.
 const SOCKET: &str = "socket";
 
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn new_sockets(own: &Path) -> io::Result<PathBuf> {
+    let sockets = own.join(format!("{SOCKETS}{}", uuid::Uuid::new_v4().simple()));
+    fs::create_dir(&sockets).map(|()| sockets)
 }
 
 /// A worker's process, as long as somebody is connected to it.
@@ -69,7 +75,7 @@ struct Hello {
 
 #[derive(Debug)]
 pub struct ForkServer {
-    directory: PathBuf,
+    sockets: PathBuf,
     pub language: Language,
     pub memory: MemoryGauge,
     /// `None` once it is gone.
@@ -88,8 +94,8 @@ impl ForkServer {
 
         if environment.language == Language::Jvm {
             let start = async {
-                Self::spawn(crate::jvm::worker_command(host, environment, &own)?, host, Language::Jvm, &own)
-                    .await
+                let command = crate::jvm::worker_command(host, environment, &own)?;
+                Self::spawn(command, host, Language::Jvm, &own, new_sockets(&own)?).await
             };
             return start.await.map_err(|why| format!("the JVM for functions does not start beside the executor: {why}\nhint: each worker needs Java 17 or later on its PATH"));
         }
@@ -122,8 +128,8 @@ impl ForkServer {
         environment: &Environment,
         own: &Path,
     ) -> io::Result<Arc<Self>> {
-        let _ = fs::remove_file(own.join(SOCKET));
-        let listener = net::UnixListener::bind(SocketPath::new(own, SOCKET)?.as_path())?;
+        let sockets = new_sockets(own)?;
+        let listener = net::UnixListener::bind(SocketPath::new(&sockets, SOCKET)?.as_path())?;
 
         command.stdin(OwnedFd::from(listener)).current_dir(own.join("files"));
         // Processes of several tasks share the cores.
@@ -133,7 +139,7 @@ impl ForkServer {
         let path = std::env::join_paths([own.join("site")].into_iter().chain(theirs));
         command.env("PYTHONPATH", path.map_err(io::Error::other)?);
         command.envs(["PYTHONUNBUFFERED", "PYTHONUTF8"].map(|name| (name, "1"))).env("PYTHONHASHSEED", "0");
-        Self::spawn(command, host, Language::Python, own).await
+        Self::spawn(command, host, Language::Python, own, sockets).await
     }
 
     async fn spawn(
@@ -141,11 +147,13 @@ impl ForkServer {
         host: &Host,
         language: Language,
         own: &Path,
+        sockets: PathBuf,
     ) -> io::Result<Arc<Self>> {
         let (ours, theirs) = net::UnixStream::pair()?;
         command.stdout(OwnedFd::from(theirs));
         command.env("FIRESTEEL_FILES", own.join("files")).env("FIRESTEEL_SHELF", &host.shelf);
-        command.env("FIRESTEEL_PRINTED", &host.printed);
+        command.env("FIRESTEEL_PRINTED", &host.printed).env(SOCKETS_VARIABLE, &sockets);
+        firesteel_os::confinement::confine(command.as_std_mut());
         let mut child = command.kill_on_drop(true).spawn()?;
         // It holds the other end, whose closing tells of the child's.
         drop(command);
@@ -163,7 +171,7 @@ impl ForkServer {
         }
         let workers = Mutex::new(Some(BTreeMap::new()));
         let memory = MemoryGauge::of(child.id().unwrap_or_default(), &hello.proc);
-        let server = Arc::new(Self { directory: own.to_owned(), language, memory, workers });
+        let server = Arc::new(Self { sockets, language, memory, workers });
         let told = Arc::clone(&server);
         tokio::spawn(async move {
             while let Ok(Some(line)) = lines.next_line().await {
@@ -194,7 +202,7 @@ impl ForkServer {
     }
 
     pub async fn fork(&self) -> io::Result<(UnixStream, Arc<Process>)> {
-        let mut socket = UnixStream::connect(SocketPath::new(&self.directory, SOCKET)?.as_path()).await?;
+        let mut socket = UnixStream::connect(SocketPath::new(&self.sockets, SOCKET)?.as_path()).await?;
         let (channel::HELLO, length) = channel::receive_head(&mut socket).await? else {
             return Err(io::ErrorKind::InvalidData.into());
         };

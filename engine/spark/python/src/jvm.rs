@@ -44,6 +44,10 @@ impl Jvm<'_> {
         command.args(["-Dsun.misc.unsafe.memory.access=allow", "--enable-native-access=ALL-UNNAMED"]);
         // Standard output is the user's result, or the executor's line to the JVM.
         command.args(["-Xlog:disable", "-Xlog:all=warning:stderr", "-XX:+DisplayVMOutputToStderr"]);
+        // A confined sandbox has none.
+        if fs::read_dir("/tmp").is_err() {
+            command.arg(format!("-Djava.io.tmpdir={}", self.directory.display()));
+        }
         // A JVM refuses to start with two collectors.
         let is_collector = |option: &str| option.starts_with("-XX:+Use") && option.ends_with("GC");
         if !self.options.split_whitespace().any(is_collector) {

@@ -10,6 +10,7 @@ use datafusion::object_store::memory::InMemory;
 use datafusion::object_store::path::Path;
 use datafusion::object_store::{Error, ObjectMeta, ObjectStoreExt, PutMode};
 use firesteel_sources::authorization::Privilege;
+use firesteel_sources::warehouse::file_access::{self, FileAccess};
 use firesteel_spark_files::Location;
 use firesteel_spark_tree::Condition;
 use futures::{StreamExt, TryStreamExt};
@@ -61,6 +62,19 @@ impl Directory {
     /// `None` in an object store, which has no directories.
     pub fn on_disk(&self) -> Option<std::path::PathBuf> {
         self.location.url.as_str().starts_with("file:").then(|| format!("/{}", self.location.root).into())
+    }
+
+    /// Runs `work` on its path, with the rights that the warehouse's guard gives. `None` in an object store.
+    pub fn with_disk<T: Send + 'static>(
+        &self,
+        access: FileAccess,
+        work: impl FnOnce(&std::path::Path) -> std::io::Result<T> + Send + 'static,
+    ) -> Option<std::io::Result<T>> {
+        let path = self.on_disk()?;
+        Some(match file_access::is_guarded() {
+            true => self.runtime.block_on(file_access::on_disk(path, access, work)),
+            false => work(&path),
+        })
     }
 
     pub fn is_in_memory(&self) -> bool {
@@ -154,9 +168,8 @@ impl Directory {
     }
 
     pub fn delete_all(&self) {
-        match self.on_disk() {
-            Some(path) => drop(std::fs::remove_dir_all(path)),
-            None => self.delete_files(self.files().unwrap_or_default()),
+        if self.with_disk(FileAccess::Write, |path| std::fs::remove_dir_all(path)).is_none() {
+            self.delete_files(self.files().unwrap_or_default());
         }
     }
 

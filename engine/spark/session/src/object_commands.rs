@@ -9,6 +9,7 @@ use datafusion::object_store::{Error, ObjectMeta, ObjectStore, ObjectStoreExt};
 use firesteel_sources::authorization::{PathAccess, Privilege};
 use firesteel_sources::files::directories::{delete_if_empty, is_directory, is_hdfs};
 use firesteel_sources::files::listing::with_short_first_page;
+use firesteel_sources::warehouse::file_access;
 use firesteel_spark_files::place::{self, Address};
 use firesteel_spark_tree::{Condition, Options};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -42,9 +43,9 @@ pub fn execute(cx: &StatementContext<'_>, name: &str, options: &Options) -> Resu
         _ => return Err(invalid()),
     };
 
-    // A script reaches its own disk without the driver.
+    // A script reaches its own disk without the driver, but not a guarded warehouse.
     let address = Address::parse(option("path")?)?;
-    if address.is_local() {
+    if address.is_local() && !file_access::is_guarded() {
         return Err(invalid());
     }
 

@@ -7,7 +7,7 @@ mod plug_in;
 pub use executor::run as run_executor;
 
 use super::{interpreter, python, worker_files};
-use crate::driver::Attached;
+use crate::driver::{Attached, interruption};
 use firesteel_common::settings::{PYTHON, TIME_ZONE};
 use firesteel_common::{MasterUrl, PySpark, PythonLaunch, Secret, property_line};
 use flate2::Compression;
@@ -70,7 +70,7 @@ async fn run_spark(launch: &mut PythonLaunch, attached: &Attached) -> Result<u8,
         }
     };
     tokio::select! {
-        code = python::wait_for_end(&mut child, attached, script.is_interactive) => Ok(code?),
+        code = python::wait_for_end(&mut child, interruption(attached.view.clone()), script.is_interactive) => Ok(code?),
         failure = serving => Err(failure),
     }
 }

@@ -226,12 +226,13 @@ impl<'a> Terms<'a> {
     }
 }
 
-/// A session's functions run with its executors' PySpark. Its DataFrames need none, so it does not wait where no worker has any.
+/// The functions of a session or of a remote client run with the executors' PySpark. DataFrames need none, so neither waits where no
+/// worker has any.
 fn wants_python(app: &Application, step: &Step, rooms: &Rooms<'_>) -> bool {
     let serves = |room: &Room<'_>| {
         room.worker.takes_work() && room.worker.python.as_ref().is_some_and(|python| python.serves(&app.spec))
     };
-    match app.spec.is_session() {
+    match app.spec.is_session() || app.spec.kind.is_pyspark() && app.spec.has_remote_client() {
         true => rooms.all.iter().any(serves),
         false => step.driver.is_some() && app.spec.kind.is_pyspark(),
     }

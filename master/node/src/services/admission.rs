@@ -31,7 +31,7 @@ pub enum Need {
 }
 
 /// What each method takes; one that is not here takes no call.
-pub const NEEDS: [(&str, Need); 36] = [
+pub const NEEDS: [(&str, Need); 37] = [
     ("Client/UploadArtifact", Need::User(Access::Operate)),
     ("Client/SubmitApplication", Need::User(Access::Operate)),
     ("Client/WatchApplication", Need::User(Access::View)),
@@ -41,6 +41,7 @@ pub const NEEDS: [(&str, Need); 36] = [
     ("Client/ResumeApplication", Need::User(Access::Operate)),
     ("Client/GetUsage", Need::User(Access::View)),
     ("Client/ReportDriverEnd", Need::Application),
+    ("Client/ReachDriver", Need::User(Access::Operate)),
     ("Client/ListWorkers", Need::User(Access::View)),
     ("Client/PreviewApplication", Need::User(Access::View)),
     ("Client/ReadLog", Need::User(Access::View)),

@@ -9,6 +9,7 @@ use crate::peers::artifacts::replicate;
 use crate::privacy::{self, Reader};
 use crate::status::application_status;
 use crate::{actions, billing, standing, syncs};
+use firesteel_common::settings::SESSION_PROXY;
 use firesteel_common::{ApplicationId, DeployMode};
 use firesteel_master_core::{ClusterState, Command, Rejection, UsageBy, preview};
 use firesteel_proto::{convert, v1};
@@ -67,22 +68,42 @@ impl v1::client_server::Client for ClientService {
         let by = by.called(&spec.user);
         if !proxy_user.is_empty() {
             spec.user = proxy_user;
+            if spec.has_remote_client() {
+                spec.conf.insert(SESSION_PROXY.about.name.to_owned(), by.name().to_owned());
+            }
         } else if self.cluster.security().is_some() {
             by.name().clone_into(&mut spec.user);
         }
 
-        let name = spec.user.clone();
+        let user = crate::owners::application_user(&self.cluster, &self.cluster.state(), &spec);
         let submitted = actions::submit_for(&self.cluster, &by, spec, key, ticket).await?;
         let id = convert::application_id(&submitted.application_id)?;
+        // With its token, a user could give the executors plans that no driver has checked. A key may name an earlier application.
+        let is_trusted = user.is_trusted
+            || self.cluster.state().application(&id).is_some_and(|app| app.spec.has_trusted_driver());
+        let token =
+            if is_trusted && self.cluster.security().is_some() { "" } else { submitted.token.expose() };
         Ok(Response::new(v1::SubmitApplicationResponse {
             ui_url: self.cluster.application_url(&id),
             application_id: submitted.application_id,
-            token: submitted.token.expose().to_owned(),
+            token: token.to_owned(),
             existed: submitted.existed,
-            user: Some(crate::owners::application_user(&self.cluster, &self.cluster.state(), &name)),
+            user: Some(user),
             warehouse: crate::warehouse::location(&self.cluster.state()),
             keeps_timeout: timeout_ms > 0 && actions::limit(&self.cluster, id, timeout_ms).await?,
         }))
+    }
+
+    type ReachDriverStream = Answers<v1::TunnelChunk>;
+
+    async fn reach_driver(
+        &self,
+        request: Request<Streaming<v1::TunnelChunk>>,
+    ) -> Result<Response<Self::ReachDriverStream>, Status> {
+        let by = By::of(&request);
+        crate::sessions::remote_client::reach(&self.cluster, &by, request.into_inner())
+            .await
+            .map(Response::new)
     }
 
     type WatchApplicationStream = Answers<v1::ApplicationStatus>;

@@ -36,6 +36,7 @@ impl v1::masters_server::Masters for MastersService {
             masters: hint.masters,
             ticket: published.applied,
             feature_level: FEATURE_LEVEL,
+            guards_warehouse: crate::owners::guarded_warehouse(&self.cluster, &published.state).is_some(),
         }))
     }
 

@@ -125,6 +125,6 @@ async fn first_message<T>(inbound: &mut Streaming<T>) -> Result<T, Status> {
 }
 
 /// The caller has gone away.
-fn gone<E>(_: E) -> Status {
+pub(crate) fn gone<E>(_: E) -> Status {
     Status::cancelled("the caller has gone away")
 }

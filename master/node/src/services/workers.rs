@@ -189,7 +189,9 @@ impl Registration {
 pub fn check_sandbox(sandbox: &v1::Sandbox) -> Result<(), Status> {
     let texts = sandbox.axes.iter().flat_map(|axis| [&axis.axis, &axis.state, &axis.reason]);
     let fits = |text: &String| text.len() <= MAX_REASON_BYTES && !text.chars().any(char::is_control);
-    if sandbox.axes.len() <= MAX_AXES && texts.chain([&sandbox.label]).all(fits) {
+    if sandbox.axes.len() <= MAX_AXES
+        && texts.chain([&sandbox.label, &sandbox.key_file, &sandbox.warehouse_keys_file]).all(fits)
+    {
         Ok(())
     } else {
         Err(Status::invalid_argument("the worker's sandbox table is not acceptable"))
@@ -406,6 +408,6 @@ fn launch(cluster: &Cluster, state: &firesteel_master_core::ClusterState, launch
         incarnation: launch.incarnation,
         ends_with_lease: launch.ends_with_lease,
         units: convert::units(&launch.addresses),
-        user: Some(crate::owners::application_user(cluster, state, &launch.spec.user)),
+        user: Some(crate::owners::application_user(cluster, state, &launch.spec)),
     }
 }

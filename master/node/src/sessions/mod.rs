@@ -6,6 +6,7 @@ mod call;
 mod fault;
 mod head;
 pub mod leader;
+pub mod remote_client;
 mod tunnels;
 
 use crate::access::Principal;

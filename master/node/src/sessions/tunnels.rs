@@ -51,7 +51,7 @@ impl Tunnels {
         let mut worker =
             WorkerSessionsClient::new(channel::connect_transport(address, tls).await.map_err(unreachable)?);
         let (outbound, chunks) = mpsc::channel(2);
-        let first = v1::TunnelChunk { driver: Some(driver.into()), data: Vec::new() };
+        let first = v1::TunnelChunk { driver: Some(driver.into()), ..v1::TunnelChunk::default() };
         let inbound =
             worker.tunnel(futures::stream::iter([first]).chain(ReceiverStream::new(chunks))).await?;
         let (near, far) = tokio::io::duplex(channel::CHUNK_BYTES);

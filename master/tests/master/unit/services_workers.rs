@@ -5,7 +5,7 @@ use tonic::Code;
 #[test]
 fn a_sandbox_table_is_bounded() {
     let axis = |reason: &str| v1::SandboxAxis { reason: reason.into(), ..Default::default() };
-    let table = |axes| v1::Sandbox { label: "namespaces+cgroup".into(), axes };
+    let table = |axes| v1::Sandbox { label: "namespaces+cgroup".into(), axes, ..Default::default() };
     assert!(check_sandbox(&table(vec![axis("memory control group"); 9])).is_ok());
     assert!(check_sandbox(&table(vec![axis(""); 1000])).is_err());
     assert!(check_sandbox(&table(vec![axis(&"x".repeat(1 << 20))])).is_err());

@@ -6,7 +6,7 @@ mod statements;
 
 use super::driver::Driver;
 use super::submission::submit;
-use super::{Interrupts, Run, local, next_redraw, outcome, report_sight};
+use super::{Interrupts, Run, local, next_redraw, outcome, remote_driver, report_sight};
 use crate::display::duration;
 use crate::exit::{Exit, Failure};
 use crate::master::Sight;
@@ -25,25 +25,59 @@ pub async fn run(run: &Run, reporter: &mut Reporter, interrupts: &mut Interrupts
     let pair = || {
         let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
         ours.set_nonblocking(true)?;
-        Ok((UnixStream::from_std(ours)?, std::os::fd::OwnedFd::from(theirs)))
+        Ok((UnixStream::from_std(ours)?, theirs))
     };
     let (socket, theirs) = pair().map_err(|error| local("cannot make a socket for the driver", &error))?;
-    let mut driver = Driver::spawn(run, theirs.into(), false)?;
+    let (mut driver, relayed) = match run.has_remote_driver() {
+        true => (None, Some(theirs)),
+        false => (Some(Driver::spawn(run, std::os::fd::OwnedFd::from(theirs).into(), false)?), None),
+    };
     let submitted = super::client::uninterrupted(run, interrupts, submit(run, reporter)).await?;
-    driver.launch(run, &submitted).await?;
+    if let Some(driver) = &mut driver {
+        driver.launch(run, &submitted).await?;
+    }
+    if let Some(theirs) = relayed {
+        let theirs = theirs.set_nonblocking(true).and_then(|()| UnixStream::from_std(theirs))?;
+        let cluster = run.cluster("a driver on a worker")?.clone();
+        tokio::task::spawn_local(remote_driver::relay(
+            cluster,
+            submitted.application_id.clone(),
+            theirs,
+            true,
+        ));
+    }
     let id = submitted.application_id;
     let place = if submitted.ui_url.is_empty() { &run.master } else { &submitted.ui_url };
     reporter.note(&format!("{id}, {place}\nA statement ends with a semicolon; help says more."));
     let (sender, sights) = mpsc::channel(16);
-    run.watch(&id, &driver, sender);
+    run.watch(&id, driver.as_ref(), sender);
     let shell = Shell { driver: BufReader::new(socket).lines(), sights, unseen: None, reporter, interrupts };
     // The driver ends its application when the socket closes.
     let ended = shell.converse().await;
     reporter.clear();
-    if !driver.leave().await.is_some_and(|end| end.is_success()) {
+    let has_left = match &mut driver {
+        Some(driver) => driver.leave().await.is_some_and(|end| end.is_success()),
+        None => has_ended(run, &id).await,
+    };
+    if !has_left {
         drop(run.kill(&id, false).await);
     }
     ended
+}
+
+/// Gives a driver on a worker the time to end its application.
+async fn has_ended(run: &Run, id: &str) -> bool {
+    let (sender, mut sights) = mpsc::channel(16);
+    run.watch(id, None, sender);
+    let ended = async {
+        while let Some(sight) = sights.recv().await {
+            if matches!(sight, Sight::Status(status) if is_final(&status)) {
+                return true;
+            }
+        }
+        false
+    };
+    tokio::time::timeout(std::time::Duration::from_secs(5), ended).await.unwrap_or(false)
 }
 
 struct Shell<'a> {

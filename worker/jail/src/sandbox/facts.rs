@@ -124,7 +124,8 @@ pub struct Facts {
 }
 
 /// Handles what Landlock knows from this version on.
-const LANDLOCK_TRUNCATE: u32 = 3;
+const LANDLOCK_RENAME: u32 = 2;
+pub(crate) const LANDLOCK_TRUNCATE: u32 = 3;
 const LANDLOCK_NET: u32 = 4;
 
 impl Facts {
@@ -155,6 +156,19 @@ impl Facts {
             other => Some(Lost { means: *means, reason: other.why_not("not asked for").to_owned() }),
         };
         required.iter().filter_map(lost).collect()
+    }
+
+    /// Why a payload could not be kept to a list of directories, if it could not.
+    pub fn why_not_closed(&self) -> Option<String> {
+        match (&self.landlock, &self.seccomp) {
+            // The first version refuses every move to another directory, which commits need.
+            (Outcome::Done, Outcome::Done) if self.landlock_abi < LANDLOCK_RENAME => {
+                Some("its Landlock is older than that of Linux 5.19".to_owned())
+            }
+            (Outcome::Done, Outcome::Done) => None,
+            (Outcome::Done, other) => Some(format!("no seccomp: {}", other.why_not("it does not work here"))),
+            (other, _) => Some(format!("no Landlock: {}", other.why_not("it does not work here"))),
+        }
     }
 
     /// These facts, of a second try without what failed in the first: why it is missing is still known.

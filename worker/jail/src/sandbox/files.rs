@@ -1,8 +1,8 @@
 //! Which paths a payload may read and write, and how that becomes mounts and Landlock rules.
 //!
-//! Two areas. *Confined*: the operator has named the directories of tables; a payload reads the system and these, and writes
-//! these alone. *Open* (the default): tables may be anywhere, so a payload reads everything and writes everything outside of
-//! system directories, as far as its user may; what is hidden stays hidden, and the worker's programs stay as they are, in both.
+//! Two areas. *Confined*, with security or `--data-dir`: a payload reads the system and the named directories of tables, and writes
+//! these alone. *Open*: tables may be anywhere, so a payload reads everything and writes everything outside of system directories,
+//! as far as its user may. In both, what is hidden stays hidden, and the worker's programs stay as they are.
 //!
 //! A mount namespace hides a path by putting something over it. What leads there must not be renamed, or the same path would soon be
 //! another place: these directories become mount points of their own, which the kernel does not move. Landlock only knows how to
@@ -39,14 +39,26 @@ pub struct FileRules {
     /// The payload gets a `/tmp` of its own, as programs expect. The engine gets none: a table that a statement wrote there would be gone
     /// with the process.
     pub needs_tmp: bool,
-    pub tables: TableRules,
+    /// For an engine that is trusted with a guarded warehouse.
+    pub engine_only: Option<EngineOnly>,
 }
 
-/// Other users' tables. Only mounts protect them: with Landlock, no new table could be made beside them.
+/// What a trusted engine keeps from users' code. The supervisor makes the rulesets, and the engine puts them in force. Without links.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct TableRules {
-    pub hidden: Vec<PathBuf>,
-    pub read_only: Vec<PathBuf>,
+pub struct EngineOnly {
+    /// `None` if it is in a store.
+    pub warehouse: Option<PathBuf>,
+    /// Its spills and map outputs.
+    pub private: Vec<PathBuf>,
+}
+
+impl EngineOnly {
+    /// What stays of `all` for the engine's ordinary threads, and for users' code.
+    pub fn grants(&self, all: &Grants, look: Look<'_>) -> [Grants; 2] {
+        let engine = all.without(&self.warehouse.iter().cloned().collect(), look);
+        let user = engine.without(&self.private.iter().cloned().collect(), look);
+        [engine, user]
+    }
 }
 
 /// Paths that no application needs, whoever owns them.
@@ -243,6 +255,17 @@ pub struct Grants {
     pub write: BTreeSet<PathBuf>,
 }
 
+impl Grants {
+    fn without(&self, left_out: &BTreeSet<PathBuf>, look: Look<'_>) -> Self {
+        let rest = |paths: &BTreeSet<PathBuf>| {
+            let mut rest = BTreeSet::new();
+            paths.iter().for_each(|path| around(path, left_out, look, &mut rest));
+            rest
+        };
+        Self { read: rest(&self.read), write: rest(&self.write) }
+    }
+}
+
 /// In a system directory nothing appears later that a payload needs, so leaving things out there costs nothing.
 fn is_system(path: &Path) -> bool {
     let top = path.components().nth(1).map(|c| c.as_os_str().to_owned());
@@ -299,7 +322,9 @@ impl FileRules {
         let tmp = (mounted && self.private_tmp()).then_some(PathBuf::from("/tmp"));
         let own = self.own.iter().chain(&self.devices).cloned();
         grants.write.extend(devices.chain(tmp).chain(own).filter_map(|path| (look.real)(&path)));
-        grants.read.extend(self.readable.iter().chain(&self.lent).filter_map(|path| (look.real)(path)));
+        for path in self.readable.iter().chain(&self.lent).filter_map(|path| (look.real)(path)) {
+            around_below(&path, &unreadable, look, &mut grants.read);
+        }
         grants.read.extend(grants.write.iter().cloned());
         grants
     }
@@ -324,8 +349,7 @@ impl FileRules {
     /// Directories below `writable` that have to keep their names, because something in them is hidden or must stay as it is. Each comes
     /// before what is in it.
     pub fn pinned(&self, writable: &[PathBuf], look: Look<'_>) -> BTreeSet<PathBuf> {
-        let protected =
-            self.hidden.iter().chain(&self.work_dir).chain(&self.programs).chain(&self.tables.read_only);
+        let protected = self.hidden.iter().chain(&self.work_dir).chain(&self.programs);
         let protected: Vec<PathBuf> = protected.filter_map(|path| (look.real)(path)).collect();
         let inside = |path: &Path| writable.iter().any(|top| path.starts_with(top) && path != top);
         protected
@@ -411,7 +435,7 @@ mod tests {
         FileRules {
             is_read_only: false,
             lent: Vec::new(),
-            tables: Default::default(),
+            engine_only: None,
             devices: BTreeSet::new(),
             work_dir: Some("/home/worker/w".into()),
             own: vec!["/home/worker/w/work/app-1/executor-1".into()],
@@ -537,6 +561,30 @@ mod tests {
         let grants = self::rules(Some(&["/home/worker/bin/tables"])).grants(false, LOOK);
         assert!(covers(&grants.write, "/home/worker/bin/tables/t"));
         assert!(!covers(&grants.write, "/home/worker/bin/engine"));
+    }
+
+    #[test]
+    fn users_code_gets_neither_the_warehouse_nor_the_engines_own_files() {
+        let (scratch, private) = ("/home/worker/w/work/app-1/executor-1", "/home/worker/w/shuffle/app-1");
+        let only = EngineOnly { warehouse: Some("/home/ana".into()), private: vec![private.into()] };
+        // The warehouse is a data directory, or lies in one.
+        for data_dirs in [&["/home/ana", "/home/worker/tables"][..], &["/home"]] {
+            let mut rules = rules(Some(data_dirs));
+            rules.own.push(private.into());
+            for mounted in [true, false] {
+                let all = rules.grants(mounted, LOOK);
+                let [engine, user] = only.grants(&all, LOOK);
+                let reach = |path: &str| {
+                    [&all, &engine, &user]
+                        .map(|grants| covers(&grants.read, path) || covers(&grants.write, path))
+                };
+                assert_eq!(reach("/home/ana/hr.db/pay"), [true, false, false]);
+                assert_eq!(reach(private), [true, true, false]);
+                for open in [scratch, "/home/worker/tables/t", "/usr/lib/x.so"] {
+                    assert_eq!(reach(open), [true; 3], "{open}");
+                }
+            }
+        }
     }
 
     #[test]

@@ -20,6 +20,8 @@ pub struct Sandbox {
     pub required_means: BTreeSet<Means>,
     /// A user id (and group id) of the application's own; root only.
     pub run_as: Option<u32>,
+    /// With `run_as`: the group that owns the warehouse.
+    pub warehouse_group: Option<u32>,
     pub drop_privileges: bool,
     pub namespaces: Namespaces,
     /// A mount namespace, with a private /proc if there is a pid namespace, too.

@@ -167,7 +167,7 @@ fn become_engine(
 
     Isolated::hand_over(name_servers, &supervisor).map_err(failed("hand its sockets to the supervisor"))?;
     close_on_exec_all_but(orders.launch_fd).map_err(failed("close descriptors"))?;
-    seccomp::restrict(&seccomp::programs()?)?;
+    seccomp::restrict(&seccomp::programs(&[])?)?;
 
     let [program, arguments @ ..] = command else { return Err("no command is given".to_owned()) };
     Err(failed("start the engine")(Command::new(program).args(arguments).exec()))

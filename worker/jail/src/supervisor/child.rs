@@ -35,10 +35,11 @@ const BUSY_INTERVAL: Duration = Duration::from_millis(2);
 /// The size of /dev/shm where memory is not limited.
 const SHM_BYTES_MAX: u64 = 1 << 30;
 
-/// Descriptors 3 and 4, held by the supervisor so that nothing else (std's own exec pipe, say) gets these numbers.
+/// Descriptors 3 to 6, held by the supervisor so that nothing else (std's own exec pipe, say) gets these numbers.
 pub struct Slots {
     pub launch: OwnedFd,
     pub ready: OwnedFd,
+    pub rulesets: [OwnedFd; 2],
 }
 
 /// What the payload inherits.
@@ -137,13 +138,14 @@ pub fn spawn(
     let image = Image::new(spec, inherited.program).map_err(cannot)?;
     let (words_read, words) =
         io::pipe().map_err(|error| format!("cannot make a pipe: {}", in_words(&error)))?;
-    let filters = if spec.sandbox.seccomp { seccomp::programs() } else { Err(String::new()) };
+    facts.landlock_abi = landlock::abi();
+    let more = seccomp::beyond_landlock(&spec.sandbox, facts.landlock_abi);
+    let filters = if spec.sandbox.seccomp { seccomp::programs(&more) } else { Err(String::new()) };
     if let Err(error) = &filters
         && spec.sandbox.seccomp
     {
         facts.seccomp = Outcome::Failed(error.clone());
     }
-    facts.landlock_abi = landlock::abi();
     facts.refused_ports = spec.sandbox.refused_ports.clone();
     facts.confined = spec.sandbox.files.data_dirs.is_some();
     let mut plan = Plan {
@@ -407,7 +409,8 @@ fn give_up_privileges(plan: &mut Plan) -> rustix::io::Result<()> {
     plan.facts.is_root = rustix::process::getuid().is_root();
     if let Some(id) = plan.sandbox.run_as {
         // Before the user: it takes a right that goes with root.
-        let become_user = privileges::empty_bounding_set().and_then(|()| privileges::become_user(id));
+        let group = plan.sandbox.warehouse_group;
+        let become_user = privileges::empty_bounding_set().and_then(|()| privileges::become_user(id, group));
         plan.facts.own_user =
             Outcome::of(become_user.map_err(|error| format!("cannot become user {id}: {error}")));
     }
@@ -429,11 +432,10 @@ fn give_up_privileges(plan: &mut Plan) -> rustix::io::Result<()> {
     Ok(())
 }
 
-/// What is a payload's own lies in a private directory. Tables are for who has submitted it: the worker's umask counts for them. In
-/// directories that the operator has named they are for everybody: a later application may have another user.
+/// The worker's umask counts for tables. With a user for each application they are for everybody: a later one has another user.
 fn set_umask(plan: &mut Plan) -> rustix::io::Result<()> {
-    let is_named = plan.sandbox.files.data_dirs.is_some();
-    rustix::process::umask(if is_named { Mode::WGRP | Mode::WOTH } else { plan.umask });
+    let is_shared = plan.sandbox.run_as.is_some() && plan.sandbox.files.data_dirs.is_some();
+    rustix::process::umask(if is_shared { Mode::WGRP | Mode::WOTH } else { plan.umask });
     Ok(())
 }
 
@@ -455,6 +457,11 @@ fn give_up_new_privileges(_: &mut Plan) -> rustix::io::Result<()> {
 fn restrict_files(plan: &mut Plan) -> rustix::io::Result<()> {
     if plan.sandbox.landlock {
         let grants = plan.sandbox.files.grants(plan.facts.mounts.is_done(), mounts::LOOK);
+        let inner = plan.sandbox.files.engine_only.iter().flat_map(|only| only.grants(&grants, mounts::LOOK));
+        for (grants, slot) in inner.zip(&mut plan.slots.rulesets) {
+            let ruleset = landlock::inner_ruleset(&grants, &plan.sandbox).ok_or(rustix::io::Errno::NOSYS)?;
+            rustix::io::dup2(ruleset, slot)?;
+        }
         plan.facts.landlock =
             Outcome::of(landlock::restrict(&grants, plan.image.program.as_fd(), &plan.sandbox));
     }

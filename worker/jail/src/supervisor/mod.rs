@@ -24,6 +24,7 @@ use crate::scratch::ScratchDir;
 use crate::shadow::network::{Gate, GateRules, Isolated};
 use child::{Inherited, Lacks, LaunchError, Slots};
 use control::Control;
+use firesteel_common::RULESET_FDS;
 use firesteel_shadow::ShadowDirectory;
 use isolation::namespaces;
 use output::LogPipe;
@@ -103,7 +104,7 @@ fn complain(what: &str) {
     let _ = writeln!(io::stderr(), "firesteel-supervisor: {what}");
 }
 
-/// Closes what the worker's own starter may have leaked to it, all but `program`, and reserves the payload's two descriptor numbers.
+/// Closes what the worker's own starter may have leaked to it, all but `program`, and reserves the payload's descriptor numbers.
 fn take_over_descriptors(program: Option<i32>) -> Result<(Slots, Option<OwnedFd>), String> {
     let words = |error: io::Error| format!("cannot list open descriptors: {}", in_words(&error));
     let program = program.map(above_the_slots).transpose()?;
@@ -123,13 +124,14 @@ fn take_over_descriptors(program: Option<i32>) -> Result<(Slots, Option<OwnedFd>
         Ok(file) => Err(format!("descriptor {number} is not free ({} is next)", file.as_raw_fd())),
         Err(error) => Err(format!("cannot open /dev/null: {}", in_words(&error))),
     };
-    Ok((Slots { launch: reserve(LAUNCH_FD)?, ready: reserve(READY_FD)? }, program))
+    let (launch, ready) = (reserve(LAUNCH_FD)?, reserve(READY_FD)?);
+    Ok((Slots { launch, ready, rulesets: [reserve(RULESET_FDS[0])?, reserve(RULESET_FDS[1])?] }, program))
 }
 
-/// A copy of an inherited descriptor that takes neither of the payload's numbers.
+/// A copy of an inherited descriptor that takes none of the payload's numbers.
 fn above_the_slots(inherited: i32) -> Result<OwnedFd, String> {
     // SAFETY: a number that the worker has kept open for this process; if it is none, the call says so.
-    let copy = unsafe { libc::fcntl(inherited, libc::F_DUPFD_CLOEXEC, READY_FD + 1) };
+    let copy = unsafe { libc::fcntl(inherited, libc::F_DUPFD_CLOEXEC, RULESET_FDS[1] + 1) };
     if copy < 0 {
         return Err(format!("cannot take over the program: {}", in_words(&io::Error::last_os_error())));
     }

@@ -5,6 +5,7 @@ use crate::tasks::machine;
 use crate::transport::ApplicationChannels;
 use datafusion::common::exec_datafusion_err;
 use datafusion::error::Result;
+use firesteel_os::confinement::Rights;
 use firesteel_proto::v1;
 use firesteel_proto::v1::parcels_client::ParcelsClient;
 use std::collections::HashMap;
@@ -56,9 +57,10 @@ impl Outbox {
         let lacking = client.offer(offer).await.map_err(failed)?.into_inner().lacking;
         for parcel in parcels.into_iter().filter(|parcel| lacking.contains(&parcel.name)) {
             let (path, (pieces, read)) = (parcel.path.clone(), mpsc::channel(2));
-            let reading = tokio::task::spawn_blocking(move || send(&parcel, pieces));
-            let put = client.put(ReceiverStream::new(read)).await;
-            match reading.await.map_err(io::Error::other).flatten() {
+            // A script names these paths.
+            let reading = Rights::User.blocking(move || send(&parcel, pieces));
+            let (reading, put) = tokio::join!(reading, client.put(ReceiverStream::new(read)));
+            match reading.map_err(io::Error::other).flatten() {
                 Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
                     return Err(exec_datafusion_err!(
                         "{} cannot be sent to executors: {error}",

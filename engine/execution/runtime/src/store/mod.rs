@@ -22,11 +22,13 @@ pub mod shadow;
 pub mod submitter;
 pub mod upload;
 mod vended_keys;
+mod warehouse;
 mod whole;
 
 pub use factory::StoreFactory;
 pub use hdfs::delegation_tokens;
 pub use s3::host_in;
+pub use warehouse::guard_files;
 
 use crate::panics::lock;
 use address::Kind;
@@ -107,10 +109,14 @@ impl ObjectStoreRegistry for Stores {
             return Ok(Arc::clone(store));
         }
         let root = Url::parse(key).map_err(|e| DataFusionError::External(Box::new(e)))?;
-        let mut store = made.factory.make(&root, None)?;
-        if matches!(Kind::of(&root), Some(Kind::S3 | Kind::Azure | Kind::Google)) {
-            store = Arc::new(ByPrefix::new(root, store, Arc::clone(&made.factory)));
-        }
+        let own = made.factory.make(&root, None).map(|store| match Kind::of(&root) {
+            Some(Kind::S3 | Kind::Azure | Kind::Google) => {
+                Arc::new(ByPrefix::new(root.clone(), store, Arc::clone(&made.factory)))
+                    as Arc<dyn ObjectStore>
+            }
+            _ => store,
+        });
+        let store = warehouse::guarded(&root, own)?;
         made.stores.insert(key.to_owned(), Arc::clone(&store));
         Ok(store)
     }

@@ -74,6 +74,7 @@ impl Jvm {
         if let Some(directory) = options.directory.as_ref().filter(|directory| directory.read_dir().is_ok()) {
             command.current_dir(directory);
         }
+        firesteel_os::confinement::confine(&mut command);
         // Ctrl-C in a shell is meant for the query.
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
         let mut child =

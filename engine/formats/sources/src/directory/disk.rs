@@ -5,14 +5,17 @@ use super::layout::{
     CONTROL_DIRECTORY, STAGING, WAS_ABSENT, WAS_FILE, WRITES, control_path, file_name, join, parent,
 };
 use super::storage::{AT_ONCE, Created, Entry, Result, Storage};
+use crate::warehouse::file_access::FileAccess::{self, List, Read, Write};
+use crate::warehouse::file_access::{as_io_error, on_disk, rights, same_rights};
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
 use rustix::fs::{Access, AtFlags, CWD, FlockOperation, RenameFlags, accessat, flock, renameat_with};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::time::SystemTime;
 
 /// Ends the name of a directory that is being deleted.
@@ -24,7 +27,7 @@ const TRIES: u32 = 100;
 pub struct DiskStorage;
 
 /// Whether a write that has not ended has made this directory. If no file in it is committed, it does not exist for readers.
-pub fn is_made_by_unfinished_write(directory: &std::path::Path) -> bool {
+pub fn is_made_by_unfinished_write(directory: &Path) -> bool {
     directory.join(CONTROL_DIRECTORY).join(WAS_ABSENT).exists()
 }
 
@@ -39,15 +42,25 @@ fn failed(path: &str) -> impl FnOnce(io::Error) -> StorageError {
 /// Runs `work` on a thread that may block. It gets the path from the root.
 async fn blocking<T: Send + 'static>(
     path: &str,
+    access: FileAccess,
     work: impl FnOnce(&str) -> io::Result<T> + Send + 'static,
 ) -> Result<T> {
     let whole = absolute(path);
-    let done = tokio::task::spawn_blocking(move || work(&whole)).await;
-    done.unwrap_or_else(|stopped| Err(io::Error::other(stopped))).map_err(failed(path))
+    on_disk(whole.clone().into(), access, move |_| work(&whole)).await.map_err(failed(path))
 }
 
-async fn for_each(paths: Vec<String>, work: fn(&str) -> io::Result<()>) -> Result<()> {
-    let each = futures::stream::iter(paths).map(|path| async move { blocking(&path, work).await });
+/// `work` gets both paths from the root.
+async fn moving(from: &str, to: &str, work: fn(&str, &str) -> io::Result<()>) -> Result<()> {
+    let from = absolute(from);
+    let of_both = async {
+        same_rights(rights(Path::new(&from), Write).await?, rights(Path::new(&absolute(to)), Write).await?)
+    };
+    of_both.await.map_err(as_io_error).map_err(failed(to))?;
+    blocking(to, Write, move |to| work(&from, to)).await
+}
+
+async fn for_each(paths: Vec<String>, access: FileAccess, work: fn(&str) -> io::Result<()>) -> Result<()> {
+    let each = futures::stream::iter(paths).map(|path| async move { blocking(&path, access, work).await });
     each.buffer_unordered(AT_ONCE).try_collect().await
 }
 
@@ -71,24 +84,24 @@ impl Storage for DiskStorage {
             let mut entries = Vec::new();
             Ok(walk(&root, &mut entries).map(|()| entries))
         };
-        blocking(directory, walk_all).await?
+        blocking(directory, List, walk_all).await?
     }
 
     async fn children(&self, directory: &str) -> Result<BTreeSet<String>> {
-        blocking(directory, names).await
+        blocking(directory, List, names).await
     }
 
     async fn size(&self, path: &str) -> Result<Option<u64>> {
-        let metadata = blocking(path, |path| found(fs::metadata(path))).await?;
+        let metadata = blocking(path, List, |path| found(fs::metadata(path))).await?;
         Ok(metadata.filter(fs::Metadata::is_file).map(|metadata| metadata.len()))
     }
 
     async fn read(&self, path: &str) -> Result<Option<Bytes>> {
-        Ok(blocking(path, |path| found(fs::read(path))).await?.map(Bytes::from))
+        Ok(blocking(path, Read, |path| found(fs::read(path))).await?.map(Bytes::from))
     }
 
     async fn write(&self, path: &str, content: Bytes) -> Result<()> {
-        blocking(path, move |path| {
+        blocking(path, Write, move |path| {
             let part = temporary(path);
             fs::write(&part, content).and_then(|()| fs::rename(&part, path))
         })
@@ -96,26 +109,24 @@ impl Storage for DiskStorage {
     }
 
     async fn create(&self, path: &str, content: Bytes) -> Result<Created> {
-        blocking(path, move |path| create(path, &content)).await
+        blocking(path, Write, move |path| create(path, &content)).await
     }
 
     async fn place(&self, from: &str, to: &str, _size: Option<u64>) -> Result<()> {
-        let from = absolute(from);
-        blocking(to, move |to| place(&from, to)).await
+        moving(from, to, place).await
     }
 
     async fn place_success_marker(&self, from: &str, to: &str) -> Result<()> {
-        let from = absolute(from);
-        blocking(to, move |to| {
+        moving(from, to, |from, to| {
             // Only its owner may set the time.
-            let _ = File::open(&from)?.set_modified(SystemTime::now());
-            place(&from, to)
+            let _ = File::open(from)?.set_modified(SystemTime::now());
+            place(from, to)
         })
         .await
     }
 
     async fn delete(&self, paths: Vec<String>) -> Result<()> {
-        for_each(paths, |path| match found(fs::remove_file(path)) {
+        for_each(paths, Write, |path| match found(fs::remove_file(path)) {
             // A later write has made a directory where a link was.
             Err(error) if error.kind() == ErrorKind::IsADirectory => Ok(()),
             deleted => deleted.map(drop),
@@ -124,7 +135,7 @@ impl Storage for DiskStorage {
     }
 
     async fn delete_tree(&self, directory: &str) -> Result<()> {
-        blocking(directory, delete_tree).await
+        blocking(directory, Write, delete_tree).await
     }
 
     fn is_object_store(&self) -> bool {
@@ -136,12 +147,12 @@ impl Storage for DiskStorage {
             if !replaces_file {
                 return Err(StorageError::NotDirectory);
             }
-            if blocking(target, |target| Ok(fs::symlink_metadata(target)?.is_symlink())).await? {
+            if blocking(target, List, |target| Ok(fs::symlink_metadata(target)?.is_symlink())).await? {
                 return Err(StorageError::Link { path: absolute(target) });
             }
-            blocking(target, file_to_directory).await?;
+            blocking(target, Write, file_to_directory).await?;
         }
-        blocking(target, move |target| {
+        blocking(target, Write, move |target| {
             let mut tries = 0;
             loop {
                 tries += 1;
@@ -155,11 +166,11 @@ impl Storage for DiskStorage {
     }
 
     async fn close_target(&self, target: &str) -> Result<()> {
-        blocking(target, close_target).await
+        blocking(target, Write, close_target).await
     }
 
     async fn check_writable(&self, directories: Vec<String>) -> Result<()> {
-        for_each(directories, |directory| {
+        for_each(directories, List, |directory| {
             let access = accessat(CWD, directory, Access::WRITE_OK | Access::EXEC_OK, AtFlags::EACCESS);
             found(access.map_err(io::Error::from)).map(drop)
         })
@@ -167,17 +178,15 @@ impl Storage for DiskStorage {
     }
 
     async fn sync(&self, paths: Vec<String>) -> Result<()> {
-        for_each(paths, sync).await
+        for_each(paths, List, sync).await
     }
 
     async fn delete_empty(&self, directories: Vec<String>) -> Result<()> {
-        blocking("", move |_| {
-            for directory in directories {
-                let _ = fs::remove_dir(absolute(&directory));
-            }
-            Ok(())
-        })
-        .await
+        // In order: each may be in the next.
+        for directory in directories {
+            let _ = blocking(&directory, Write, |directory| fs::remove_dir(directory)).await;
+        }
+        Ok(())
     }
 }
 
@@ -308,7 +317,7 @@ fn make_directories(target: &str, directories: &[String]) -> io::Result<()> {
         // A task that outlived its write may have made the target again.
         true => names(target)?.iter().eq([CONTROL_DIRECTORY]) && !fs::exists(control_path(target, WRITES))?,
         false => {
-            let absent = std::path::Path::new(target).ancestors().take_while(|above| !above.exists());
+            let absent = Path::new(target).ancestors().take_while(|above| !above.exists());
             let absent: Vec<_> = absent.collect();
             fs::create_dir_all(target)?;
             for above in absent.iter().filter_map(|made| made.parent()?.to_str()) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// What a target on a disk has to be, for hints.
 pub const WRITABLE: &str = "it must be writable for the worker's user, and outside of what a worker's sandbox keeps read-only: system \
-                            directories, or all but its --data-dir";
+                            directories, or all but its --data-dir. With security, a worker without --data-dir allows only the warehouse";
 
 /// Why a step of the protocol failed.
 #[derive(Debug, thiserror::Error)]

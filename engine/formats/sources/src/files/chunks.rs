@@ -54,13 +54,24 @@ pub(super) fn read_at(file: &std::fs::File, range: Range<u64>) -> std::io::Resul
     Ok(chunk.into())
 }
 
+/// Landlock refuses to open what the file's mode allows.
+pub(super) fn sandbox_hint(path: &std::path::Path, error: &std::io::Error) -> &'static str {
+    let is_refused = error.raw_os_error() == Some(rustix::io::Errno::ACCESS.raw_os_error());
+    match is_refused && rustix::fs::access(path, rustix::fs::Access::READ_OK).is_ok() {
+        true => {
+            "\nhint: a worker's sandbox opens only the directories of its --data-dir, and no link into a warehouse that grants guard"
+        }
+        false => "",
+    }
+}
+
 pub(super) fn disk_error(path: &std::path::Path, error: std::io::Error) -> object_store::Error {
-    let path = path.display().to_string();
+    let (hint, path) = (sandbox_hint(path, &error), path.display().to_string());
     match error.kind() {
         std::io::ErrorKind::NotFound => object_store::Error::NotFound { path, source: error.into() },
         kind => object_store::Error::Generic {
             store: "LocalFileSystem",
-            source: std::io::Error::new(kind, format!("{path}: {error}")).into(),
+            source: std::io::Error::new(kind, format!("{path}: {error}{hint}")).into(),
         },
     }
 }

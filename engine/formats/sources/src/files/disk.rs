@@ -3,7 +3,8 @@
 //! `object_store`'s own writes a file as `NAME#1` and then renames it, so it hides all such names, also a user's `export#1`. This one reads
 //! them, and writes under a name that is hidden from every reader.
 
-use super::chunks::disk_error;
+use super::chunks::{disk_error, sandbox_hint};
+use crate::warehouse::file_access::{self, FileAccess, Rights};
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use futures::stream::{self, BoxStream};
@@ -18,23 +19,22 @@ use object_store::{
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 use std::time::SystemTime;
 use std::{fmt, fs, io};
-use tokio::task::spawn_blocking;
 use walkdir::{DirEntry, WalkDir};
 
 static STARTED: LazyLock<DateTime<Utc>> = LazyLock::new(|| SystemTime::now().into());
 
 #[derive(Debug)]
 pub struct LocalDisk {
-    inner: LocalFileSystem,
+    inner: Arc<LocalFileSystem>,
 }
 
 impl Default for LocalDisk {
     fn default() -> Self {
         LazyLock::force(&STARTED);
-        Self { inner: LocalFileSystem::new() }
+        Self { inner: Arc::new(LocalFileSystem::new()) }
     }
 }
 
@@ -60,6 +60,18 @@ fn on_disk(path: &Path) -> PathBuf {
     PathBuf::from(format!("/{path}"))
 }
 
+async fn rights(location: &Path, access: FileAccess) -> Result<Rights> {
+    let path = on_disk(location);
+    file_access::rights(&path, access)
+        .await
+        .map_err(|error| disk_error(&path, file_access::as_io_error(error)))
+}
+
+async fn rights_of_both(from: &Path, access: FileAccess, to: &Path) -> Result<Rights> {
+    let both = file_access::same_rights(rights(from, access).await?, rights(to, FileAccess::Write).await?);
+    both.map_err(|error| disk_error(&on_disk(to), file_access::as_io_error(error)))
+}
+
 fn object(location: Path, file: &Metadata) -> ObjectMeta {
     let last_modified = modified(file);
     // As the library makes it for what it writes.
@@ -67,11 +79,16 @@ fn object(location: Path, file: &Metadata) -> ObjectMeta {
     ObjectMeta { location, last_modified, size: file.len(), e_tag: Some(tag), version: None }
 }
 
+async fn listed(root: Path, depth: usize) -> Result<ListResult> {
+    let rights = rights(&root, FileAccess::List).await?;
+    rights.blocking(move || walk(&on_disk(&root), depth)).await?
+}
+
 /// Files and directories below `root`. What vanishes meanwhile is left out, as are broken links.
 fn walk(root: &std::path::Path, depth: usize) -> Result<ListResult> {
     let mut found = ListResult { common_prefixes: Vec::new(), objects: Vec::new() };
     for entry in WalkDir::new(root).min_depth(1).max_depth(depth).follow_links(true) {
-        let (metadata, entry) = match entry.map_err(io::Error::from).and_then(with_metadata) {
+        let (metadata, entry) = match entry.map_err(with_hint).and_then(with_metadata) {
             Ok(found) => found,
             Err(error) => match error.kind() {
                 io::ErrorKind::NotFound
@@ -88,6 +105,13 @@ fn walk(root: &std::path::Path, depth: usize) -> Result<ListResult> {
     }
     found.common_prefixes.sort_unstable();
     Ok(found)
+}
+
+fn with_hint(error: walkdir::Error) -> io::Error {
+    match error.path().zip(error.io_error()).map_or("", |(path, cause)| sandbox_hint(path, cause)) {
+        "" => error.into(),
+        hint => io::Error::new(io::ErrorKind::PermissionDenied, format!("{error}{hint}")),
+    }
 }
 
 /// The standard library's, which open files have too.
@@ -107,9 +131,9 @@ fn temporary(location: &Path) -> Result<Path> {
 }
 
 /// Gives a temporary file its name. With `is_exclusive`, only if no file has that.
-async fn publish(temporary: &Path, location: &Path, is_exclusive: bool) -> Result<()> {
+async fn publish(rights: Rights, temporary: &Path, location: &Path, is_exclusive: bool) -> Result<()> {
     let (from, to) = (on_disk(temporary), on_disk(location));
-    let moved = spawn_blocking(move || {
+    let moved = rights.blocking(move || {
         let moved = if is_exclusive { fs::hard_link(&from, &to) } else { fs::rename(&from, &to) };
         if is_exclusive || moved.is_err() {
             let _ = fs::remove_file(&from);
@@ -131,15 +155,16 @@ pub fn is_disk(store: &dyn ObjectStore) -> bool {
 
 impl fmt::Display for LocalDisk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.inner.fmt(f)
+        fmt::Display::fmt(&self.inner, f)
     }
 }
 
 #[async_trait]
 impl ObjectStore for LocalDisk {
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
+        let rights = rights(location, if options.head { FileAccess::List } else { FileAccess::Read }).await?;
         let (path, location) = (on_disk(location), location.clone());
-        let answer = spawn_blocking(move || {
+        let answer = rights.blocking(move || {
             let file = fs::File::open(&path).map_err(|error| disk_error(&path, error))?;
             let metadata = file.metadata().map_err(|error| disk_error(&path, error))?;
             if metadata.is_dir() {
@@ -174,13 +199,18 @@ impl ObjectStore for LocalDisk {
                 .map(|range| super::chunks::read_at(&file, range.start..range.end.min(size)))
                 .collect::<io::Result<_>>()
         };
-        spawn_blocking(move || read(&path).map_err(|error| disk_error(&path, error))).await?
+        rights(location, FileAccess::Read)
+            .await?
+            .blocking(move || read(&path).map_err(|error| disk_error(&path, error)))
+            .await?
     }
 
     async fn put_opts(&self, location: &Path, payload: PutPayload, options: PutOptions) -> Result<PutResult> {
         let (temporary, is_exclusive) = (temporary(location)?, options.mode == PutMode::Create);
-        let written = self.inner.put_opts(&temporary, payload, options).await?;
-        publish(&temporary, location, is_exclusive).await?;
+        let rights = rights(location, FileAccess::Write).await?;
+        let (disk, path) = (Arc::clone(&self.inner), temporary.clone());
+        let written = rights.run(async move { disk.put_opts(&path, payload, options).await }).await??;
+        publish(rights, &temporary, location, is_exclusive).await?;
         Ok(written)
     }
 
@@ -190,14 +220,18 @@ impl ObjectStore for LocalDisk {
         options: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
         let temporary = temporary(location)?;
-        let inner = self.inner.put_multipart_opts(&temporary, options).await?;
-        Ok(Box::new(Upload { inner, temporary, location: location.clone() }))
+        let rights = rights(location, FileAccess::Write).await?;
+        let (disk, path) = (Arc::clone(&self.inner), temporary.clone());
+        let inner = rights.run(async move { disk.put_multipart_opts(&path, options).await }).await??;
+        Ok(Box::new(Upload { inner: Some(inner), rights, temporary, location: location.clone() }))
     }
 
     fn delete_stream(&self, locations: BoxStream<'static, Result<Path>>) -> BoxStream<'static, Result<Path>> {
         let delete = |location: Path| async move {
             let path = on_disk(&location);
-            spawn_blocking(move || fs::remove_file(&path).map_err(|error| disk_error(&path, error)))
+            let rights = rights(&location, FileAccess::Write).await?;
+            rights
+                .blocking(move || fs::remove_file(&path).map_err(|error| disk_error(&path, error)))
                 .await??;
             Ok(location)
         };
@@ -205,26 +239,28 @@ impl ObjectStore for LocalDisk {
     }
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
-        let root = on_disk(prefix.unwrap_or(&Path::default()));
-        let found = async move { spawn_blocking(move || walk(&root, usize::MAX)).await? };
+        let found = listed(prefix.cloned().unwrap_or_default(), usize::MAX);
         stream::once(found).map_ok(|found| stream::iter(found.objects).map(Ok)).try_flatten().boxed()
     }
 
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
-        let root = on_disk(prefix.unwrap_or(&Path::default()));
-        spawn_blocking(move || walk(&root, 1)).await?
+        listed(prefix.cloned().unwrap_or_default(), 1).await
     }
 
     async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
-        self.inner.copy_opts(from, to, options).await
+        let rights = rights_of_both(from, FileAccess::Read, to).await?;
+        let (disk, from, to) = (Arc::clone(&self.inner), from.clone(), to.clone());
+        rights.run(async move { disk.copy_opts(&from, &to, options).await }).await?
     }
 
     async fn rename_opts(&self, from: &Path, to: &Path, options: RenameOptions) -> Result<()> {
+        let rights = rights_of_both(from, FileAccess::Write, to).await?;
         if options.target_mode == RenameTargetMode::Create {
-            return self.inner.rename_opts(from, to, options).await;
+            let (disk, from, to) = (Arc::clone(&self.inner), from.clone(), to.clone());
+            return rights.run(async move { disk.rename_opts(&from, &to, options).await }).await?;
         }
         let (from, to) = (on_disk(from), on_disk(to));
-        let renamed = spawn_blocking(move || {
+        let renamed = rights.blocking(move || {
             let renamed = match (fs::rename(&from, &to), to.parent()) {
                 (Err(error), Some(parent)) if error.kind() == io::ErrorKind::NotFound && from.exists() => {
                     fs::create_dir_all(parent).and_then(|()| fs::rename(&from, &to))
@@ -239,24 +275,45 @@ impl ObjectStore for LocalDisk {
 
 #[derive(Debug)]
 struct Upload {
-    inner: Box<dyn MultipartUpload>,
+    /// `None` once it has ended. It ends on a thread that has the rights for its file.
+    inner: Option<Box<dyn MultipartUpload>>,
+    rights: Rights,
     temporary: Path,
     location: Path,
+}
+
+impl Upload {
+    fn ended(&self) -> Error {
+        disk_error(&on_disk(&self.location), io::Error::other("its upload has ended"))
+    }
 }
 
 #[async_trait]
 impl MultipartUpload for Upload {
     fn put_part(&mut self, data: PutPayload) -> UploadPart {
-        self.inner.put_part(data)
+        match &mut self.inner {
+            Some(inner) => inner.put_part(data),
+            None => Box::pin(std::future::ready(Err(self.ended()))),
+        }
     }
 
     async fn complete(&mut self) -> Result<PutResult> {
-        let written = self.inner.complete().await?;
-        publish(&self.temporary, &self.location, false).await?;
+        let Some(mut inner) = self.inner.take() else { return Err(self.ended()) };
+        let written = self.rights.run(async move { inner.complete().await }).await??;
+        publish(self.rights, &self.temporary, &self.location, false).await?;
         Ok(written)
     }
 
     async fn abort(&mut self) -> Result<()> {
-        self.inner.abort().await
+        let Some(mut inner) = self.inner.take() else { return Ok(()) };
+        self.rights.run(async move { inner.abort().await }).await?
+    }
+}
+
+impl Drop for Upload {
+    fn drop(&mut self) {
+        if let Some(inner) = self.inner.take() {
+            self.rights.dispose_of(inner);
+        }
     }
 }

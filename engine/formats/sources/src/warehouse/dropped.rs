@@ -9,7 +9,7 @@
 
 use super::description::{TableDescription, parse};
 use super::root::Root;
-use super::storage::{Storage, Version};
+use super::storage::Version;
 use super::{Guard, Warehouse, is_name, normalized};
 use crate::catalog::{Catalog, CatalogError, DEFAULT_DATABASE, Properties, Result, TableMetadata};
 use datafusion::execution::runtime_env::RuntimeEnv;
@@ -168,7 +168,7 @@ impl ReplacedTable {
             }
         };
 
-        let root = Root { location, storage: Storage::Durable(runtime) };
+        let root = Root::durable(location, runtime);
         let (entry, files) = keep(&root, guard, &table).await?;
         if let Err(error) = expire(&root, &table.database).await {
             catalog.notify(format!("the files of tables that were replaced earlier stay: {error}"));
@@ -282,6 +282,7 @@ impl Warehouse {
                     return Err(CatalogError::LocationNotEmpty(live));
                 }
             }
+            self.claim(root, database, name).await?;
             root.storage.copy(&kept, &live, &files).await?;
         }
 
@@ -294,6 +295,7 @@ impl Warehouse {
         if !root.write_table(&table.with_acl(acl), None).await? {
             return Err(taken());
         }
+        self.release(root, database, name).await;
         purge(root, dropped).await
     }
 }

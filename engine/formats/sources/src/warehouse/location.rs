@@ -46,8 +46,9 @@ impl WarehouseSettings {
             let is_database = |directory: &Path| {
                 [super::TABLES, super::DATABASE].iter().any(|name| directory.join(name).exists())
             };
-            let mut below = std::fs::read_dir(root).into_iter().flatten().flatten();
-            is_database(Path::new(root)) || below.any(|entry| is_database(&entry.path()))
+            // A worker's sandbox shows that files exist, also where it opens none.
+            let Ok(below) = std::fs::read_dir(root) else { return false };
+            is_database(Path::new(root)) || below.flatten().any(|entry| is_database(&entry.path()))
         })
     }
 

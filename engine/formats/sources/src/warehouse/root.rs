@@ -1,11 +1,14 @@
 //! The descriptions in one warehouse directory.
 
 use super::description::{DatabaseDescription, TableDescription, parse};
+use super::file_access::is_guarded_root;
 use super::storage::{Storage, Version};
 use super::{DATABASE, TABLES, is_name};
 use crate::catalog::{CatalogError, DEFAULT_DATABASE, DatabaseMetadata, Result, TableMetadata};
 use crate::replacement;
+use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_common::warehouse::DATABASE_END;
+use std::sync::Arc;
 
 /// Its methods take names in lower case.
 #[derive(Debug)]
@@ -15,6 +18,12 @@ pub struct Root {
 }
 
 impl Root {
+    pub fn durable(location: String, runtime: Arc<RuntimeEnv>) -> Self {
+        let storage =
+            if is_guarded_root(&location) { Storage::Guarded(runtime) } else { Storage::Durable(runtime) };
+        Self { location, storage }
+    }
+
     pub fn directory(&self, database: &str) -> String {
         match database {
             DEFAULT_DATABASE => self.location.clone(),
@@ -33,7 +42,9 @@ impl Root {
     /// Fails if the description of a new table could not be stored.
     pub fn require_writable(&self, database: &str) -> Result<()> {
         match self.storage {
-            Storage::Durable(_) => super::require_writable(&format!("{}/{TABLES}", self.directory(database))),
+            Storage::Durable(_) | Storage::Guarded(_) => {
+                super::require_writable(&format!("{}/{TABLES}", self.directory(database)))
+            }
             Storage::Memory(_) => Ok(()),
         }
     }
@@ -71,7 +82,12 @@ impl Root {
         Ok(names.filter(|name| is_name(name)).map(str::to_owned).collect())
     }
 
-    pub async fn table(&self, database: &str, name: &str) -> Result<Option<(TableMetadata, Version)>> {
+    /// Looks at none of the table's files.
+    pub async fn table_as_described(
+        &self,
+        database: &str,
+        name: &str,
+    ) -> Result<Option<(TableMetadata, Version)>> {
         let file = self.table_file(database, name);
         let Some(version) = self.storage.read(&file).await? else { return Ok(None) };
         let mut description: TableDescription =
@@ -82,8 +98,13 @@ impl Root {
         {
             description.anchor(&self.location, own);
         }
+        Ok(Some((description.decode(&self.location, database, name), version)))
+    }
 
-        let mut table = description.decode(&self.location, database, name);
+    pub async fn table(&self, database: &str, name: &str) -> Result<Option<(TableMetadata, Version)>> {
+        let Some((mut table, version)) = self.table_as_described(database, name).await? else {
+            return Ok(None);
+        };
         if let Some(files) = table.files().filter(|_| replacement::is_announced(&table)) {
             let files = match self.storage.committed_files(&super::normalized(&files.location)).await {
                 // Whoever may not read the table still sees it listed.

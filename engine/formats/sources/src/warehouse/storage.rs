@@ -1,5 +1,6 @@
 //! Small files that change atomically, and the directories of tables, on disks and in object stores.
 
+use super::file_access::{self, FileAccess, Rights};
 use crate::catalog::{CatalogError, Result};
 use crate::directory::committed_files;
 use crate::files::directories;
@@ -18,6 +19,14 @@ use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+/// Its verb in an error, and what it needs.
+type Action = (&'static str, FileAccess);
+const LIST: Action = ("list", FileAccess::List);
+const READ: Action = ("read", FileAccess::Read);
+const WRITE: Action = ("write", FileAccess::Write);
+const CREATE: Action = ("create", FileAccess::Write);
+const DELETE: Action = ("delete", FileAccess::Write);
+
 /// A file as it was read.
 #[derive(Debug, Clone)]
 pub struct Version {
@@ -29,6 +38,8 @@ pub struct Version {
 pub enum Storage {
     /// Locations are absolute paths, or URLs of the runtime's stores.
     Durable(Arc<RuntimeEnv>),
+    /// The same for the catalog of the guarded warehouse, which checks grants itself.
+    Guarded(Arc<RuntimeEnv>),
     Memory(Arc<dyn ObjectStore>),
 }
 
@@ -45,9 +56,14 @@ impl Storage {
             (Self::Memory(store), _) => {
                 Ok(Entry::Object(Arc::clone(store), path(&location.replace("://", "/"))?))
             }
-            (Self::Durable(_), None) => Ok(Entry::Disk(location.into())),
-            (Self::Durable(runtime), Some((scheme, rest))) => {
+            (Self::Durable(_) | Self::Guarded(_), None) => Ok(Entry::Disk(location.into())),
+            (Self::Durable(runtime) | Self::Guarded(runtime), Some((scheme, rest))) => {
                 let (authority, rest) = rest.split_once('/').unwrap_or((rest, ""));
+                if let (Self::Guarded(_), Some((_, store))) = (self, file_access::own_store())
+                    && file_access::rights_of_catalog(Path::new(location))? == Rights::Warehouse
+                {
+                    return Ok(Entry::Object(Arc::clone(store), path(rest)?));
+                }
                 let store = ObjectStoreUrl::parse(format!("{scheme}://{authority}"))
                     .and_then(|url| runtime.object_store(url))
                     .map_err(|error| invalid(error.strip_backtrace()))?;
@@ -56,10 +72,33 @@ impl Storage {
         }
     }
 
+    async fn rights(&self, location: &str, (_, access): Action) -> Result<Rights> {
+        match self {
+            Self::Guarded(_) => file_access::rights_of_catalog(Path::new(location)),
+            Self::Durable(_) => file_access::rights(Path::new(location), access).await,
+            Self::Memory(_) => Ok(Rights::User),
+        }
+    }
+
+    /// The work is finished even if the caller is cancelled.
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        action: Action,
+        location: &str,
+        work: impl FnOnce() -> io::Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let outcome = self.rights(location, action).await?.blocking(work).await;
+        outcome.unwrap_or_else(|error| Err(io::Error::other(error))).map_err(|error| {
+            let is_denied =
+                matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem);
+            failure(action.0, location, error.to_string(), is_denied)
+        })
+    }
+
     pub async fn read(&self, location: &str) -> Result<Option<Version>> {
         match self.entry(location)? {
             Entry::Disk(file) => {
-                let bytes = on_disk("read", location, move || if_present(fs::read(file))).await?;
+                let bytes = self.on_disk(READ, location, move || if_present(fs::read(file))).await?;
                 let tag = UpdateVersion { e_tag: None, version: None };
                 Ok(bytes.map(|bytes| Version { bytes: bytes.into(), tag }))
             }
@@ -81,8 +120,10 @@ impl Storage {
     pub async fn write(&self, location: &str, bytes: Bytes, expected: Option<Version>) -> Result<bool> {
         match self.entry(location)? {
             Entry::Disk(file) => {
-                on_disk("write", location, move || write_file(&file, &bytes, expected.map(|old| old.bytes)))
-                    .await
+                self.on_disk(WRITE, location, move || {
+                    write_file(&file, &bytes, expected.map(|old| old.bytes))
+                })
+                .await
             }
             Entry::Object(store, path) => {
                 let mode = expected.as_ref().map_or(PutMode::Create, |old| PutMode::Update(old.tag.clone()));
@@ -121,7 +162,7 @@ impl Storage {
                     fs::remove_file(&file)?;
                     sync(&directory).map(|()| true)
                 };
-                on_disk("delete", location, delete).await
+                self.on_disk(DELETE, location, delete).await
             }
             Entry::Object(store, path) => match store.delete(&path).await {
                 Err(Error::NotFound { .. }) => Ok(false),
@@ -138,7 +179,7 @@ impl Storage {
                     let entries = if_present(fs::read_dir(directory))?.into_iter().flatten();
                     entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
                 };
-                on_disk("list", location, list).await
+                self.on_disk(LIST, location, list).await
             }
             Entry::Object(store, path) => {
                 let listed =
@@ -157,7 +198,7 @@ impl Storage {
                     let mut files = BTreeSet::new();
                     walk(&directory, "", &mut files).map(|()| files)
                 };
-                on_disk("list", location, list).await
+                self.on_disk(LIST, location, list).await
             }
             Entry::Object(store, path) => {
                 let prefix = format!("{path}/");
@@ -195,10 +236,11 @@ impl Storage {
 
     /// Copies these files of one directory into another of the same store. On a disk they are hard links.
     pub async fn copy(&self, from: &str, to: &str, files: &BTreeSet<String>) -> Result<()> {
+        file_access::same_rights(self.rights(from, READ).await?, self.rights(to, WRITE).await?)?;
         match (self.entry(from)?, self.entry(to)?) {
             (Entry::Disk(source), Entry::Disk(target)) => {
                 let files = files.clone();
-                on_disk("write", to, move || link_files(&source, &target, &files)).await
+                self.on_disk(WRITE, to, move || link_files(&source, &target, &files)).await
             }
             (Entry::Object(store, source), Entry::Object(_, target)) => {
                 let copy = async |file: &String| {
@@ -223,7 +265,9 @@ impl Storage {
 
     async fn size(&self, location: &str) -> Result<u64> {
         match self.entry(location)? {
-            Entry::Disk(file) => on_disk("read", location, move || Ok(file.symlink_metadata()?.len())).await,
+            Entry::Disk(file) => {
+                self.on_disk(READ, location, move || Ok(file.symlink_metadata()?.len())).await
+            }
             Entry::Object(store, path) => {
                 Ok(store.head(&path).await.map_err(in_store("read", location))?.size)
             }
@@ -233,7 +277,7 @@ impl Storage {
     /// Creates a directory for all who may write to its parent.
     pub async fn share_directory(&self, location: &str) -> Result<()> {
         let Entry::Disk(directory) = self.entry(location)? else { return Ok(()) };
-        on_disk("create", location, move || create_directory(&directory, true)).await
+        self.on_disk(CREATE, location, move || create_directory(&directory, true)).await
     }
 
     /// Deletes these files of a directory.
@@ -251,7 +295,7 @@ impl Storage {
                     }
                     Ok(())
                 };
-                on_disk("delete", location, delete).await
+                self.on_disk(DELETE, location, delete).await
             }
             Entry::Object(store, path) => {
                 let paths =
@@ -290,13 +334,15 @@ impl Storage {
             let left = |error: io::Error| format!("{error}; its files are left in {}", hidden.display());
             fs::remove_dir_all(&hidden).map_err(|error| io::Error::other(left(error)))
         };
-        on_disk("delete", location, delete).await
+        self.on_disk(DELETE, location, delete).await
     }
 
     /// Buckets have no empty directories.
     pub async fn delete_if_empty(&self, location: &str) {
         match self.entry(location) {
-            Ok(Entry::Disk(directory)) => drop(tokio::fs::remove_dir(directory).await),
+            Ok(Entry::Disk(directory)) => {
+                drop(self.on_disk(DELETE, location, move || fs::remove_dir(directory)).await)
+            }
             Ok(Entry::Object(store, path)) => drop(directories::delete_if_empty(store.as_ref(), &path).await),
             Err(_) => {}
         }
@@ -363,20 +409,6 @@ fn failure(action: &'static str, location: &str, why: String, is_denied: bool) -
 
 fn in_store(action: &'static str, location: &str) -> impl Fn(Error) -> CatalogError {
     move |error| failure(action, location, error.to_string(), matches!(error, Error::PermissionDenied { .. }))
-}
-
-/// The work is finished even if the caller is cancelled.
-async fn on_disk<T: Send + 'static>(
-    action: &'static str,
-    location: &str,
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> Result<T> {
-    let outcome =
-        tokio::task::spawn_blocking(work).await.unwrap_or_else(|error| Err(io::Error::other(error)));
-    outcome.map_err(|error| {
-        let is_denied = matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem);
-        failure(action, location, error.to_string(), is_denied)
-    })
 }
 
 fn if_present<T>(outcome: io::Result<T>) -> io::Result<Option<T>> {

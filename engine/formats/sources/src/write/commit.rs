@@ -1,6 +1,7 @@
 //! The commit protocol: a write becomes visible atomically.
 
 use crate::directory::{self, Directory, DirectoryTarget};
+use crate::warehouse::file_access::has_entries;
 use crate::write::{CatalogChange, CommitProgress, commit_with_catalog, with_run};
 use arrow::array::{ArrayRef, AsArray, BinaryArray, RecordBatch, StringArray, UInt64Array};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt64Type};
@@ -21,7 +22,7 @@ use futures::future::BoxFuture;
 use futures::stream;
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// Begins and ends the runs of a write, in the driver. A query that starts again aborts its run and begins another.
@@ -88,14 +89,6 @@ impl WriteRun {
             ),
             _ => Ok(()),
         }
-    }
-}
-
-/// `None` if that cannot be told.
-fn has_entries(directory: &Path) -> Option<bool> {
-    match std::fs::read_dir(directory) {
-        Ok(mut entries) => Some(entries.next().is_some()),
-        Err(error) => (error.kind() == std::io::ErrorKind::NotFound).then_some(false),
     }
 }
 

@@ -8,6 +8,7 @@ use firesteel_sources::directory::{
     self, Directory, DirectoryTarget, DirectoryWrite, IfExists, OverwriteScope,
 };
 use firesteel_sources::replacement::{FILE_TAG, announce, file_tag};
+use firesteel_sources::warehouse::file_access::FileAccess;
 use firesteel_sources::write::{CatalogChange, commit_with_catalog};
 use firesteel_spark_files::place::Address;
 use firesteel_spark_session::StatementContext;
@@ -312,6 +313,9 @@ fn write_with_entry(
 
 /// Spark creates a table in such a directory. In an object store there is none.
 fn is_empty_directory(cx: &StatementContext<'_>, location: &str) -> bool {
-    let on_disk = Location::open(cx, location).ok().and_then(|directory| directory.on_disk());
-    on_disk.and_then(|path| std::fs::read_dir(path).ok()).is_some_and(|mut entries| entries.next().is_none())
+    let is_empty = |path: &std::path::Path| Ok(std::fs::read_dir(path)?.next().is_none());
+    Location::open(cx, location)
+        .ok()
+        .and_then(|directory| directory.with_disk(FileAccess::List, is_empty)?.ok())
+        == Some(true)
 }

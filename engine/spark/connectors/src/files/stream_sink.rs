@@ -4,6 +4,7 @@ use super::file_log::{FileLog, uri};
 use crate::FileConnector;
 use firesteel_sources::files::lake::LakeTable;
 use firesteel_sources::files::listing::is_hidden;
+use firesteel_sources::warehouse::file_access::FileAccess;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::connector::{
@@ -79,8 +80,8 @@ impl FileSink {
         }
         directory
             .below(LOG)
-            .on_disk()
-            .map_or(Ok(()), std::fs::create_dir_all)
+            .with_disk(FileAccess::Write, |path| std::fs::create_dir_all(path))
+            .transpose()
             .map_err(|error| directory.failed(error))?;
         directory.below(STAGING).delete_all();
         Ok(Self {

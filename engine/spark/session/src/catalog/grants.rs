@@ -99,8 +99,8 @@ fn revoke_notices(
             ));
         } else if allow(before, user, Privilege::Select) && !allow(after, user, Privilege::Select) {
             notices.push(format!(
-                "running applications of {name} may go on reading {object} through caches, shallow clones and streams; \
-                 `submit kill` ends them"
+                "running applications of {name} may go on reading the rows of {object} that they have cached, and files at a \
+                 LOCATION outside the warehouse; `submit kill` ends them"
             ));
         }
     }

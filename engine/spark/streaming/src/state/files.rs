@@ -9,6 +9,7 @@ use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::object_store::path::Path;
 use firesteel_sources::SourceError;
+use firesteel_sources::warehouse::file_access::FileAccess;
 use firesteel_spark_files::Location;
 use firesteel_spark_session::directory::Directory;
 use firesteel_spark_session::errors::{invalid_stream, is_retryable};
@@ -90,12 +91,16 @@ impl OperatorFiles {
         let root = Path::parse(&address.path).map_err(|error| internal_datafusion_err!("{error}"))?;
         let directory = Directory::at(Location { store: runtime.object_store(&url)?, url, root });
 
-        if let Some(path) = directory.on_disk() {
+        let look = |path: &std::path::Path| {
+            Ok((fs::read_to_string(path.join(TOKEN_FILE)).ok(), tempfile::tempfile_in(path)))
+        };
+        if let Some(seen) = directory.with_disk(FileAccess::Write, look) {
             let refused = |why: String| carried(invalid_stream(NOT_SHARED, why));
-            if fs::read_to_string(path.join(TOKEN_FILE)).ok() != address.token {
+            let (token, written) = seen.map_err(|error| carried(directory.failed(error)))?;
+            if token != address.token {
                 return Err(refused("an executor does not see its checkpoint".to_owned()));
             }
-            tempfile::tempfile_in(path).map_err(|error| {
+            written.map_err(|error| {
                 refused(format!("an executor cannot write to its checkpoint ({})", error.kind()))
             })?;
         }
@@ -173,8 +178,10 @@ impl StateFiles for OperatorFiles {
                 false => Err(self.missing(name)),
             };
             File::open(copies.join(name)).or_else(|_| write_copy(&copies, name, download))?
-        } else if let Some(path) = self.directory.on_disk() {
-            File::open(path.join(name)).map_err(|error| match error.kind() {
+        } else if let Some(opened) =
+            self.directory.below(name).with_disk(FileAccess::Read, |path| File::open(path))
+        {
+            opened.map_err(|error| match error.kind() {
                 ErrorKind::NotFound => self.missing(name),
                 _ => carried(self.directory.below(name).failed(error)),
             })?

@@ -5,7 +5,7 @@ use crate::sandbox::ports::connectable;
 use crate::sandbox::spec::Sandbox;
 use landlock::{
     ABI, Access, AccessFs, AccessNet, BitFlags, CompatLevel, Compatible, NetPort, PathBeneath, Ruleset,
-    RulesetAttr, RulesetCreatedAttr, RulesetStatus, Scope,
+    RulesetAttr, RulesetCreated, RulesetCreatedAttr, RulesetStatus, Scope,
 };
 use rustix::fs::{CWD, FileType, Mode, OFlags, ResolveFlags};
 use std::os::fd::{BorrowedFd, OwnedFd};
@@ -45,7 +45,6 @@ fn build(
     sandbox: &Sandbox,
 ) -> Result<RulesetStatus, landlock::RulesetError> {
     let execute = AccessFs::ReadFile | AccessFs::Execute;
-    let write = AccessFs::from_all(NEWEST) & !BitFlags::from(AccessFs::IoctlDev);
     // Landlock refuses each kind of access that is named here, but for its rules. Without refused ports, connections need none.
     let connects = !sandbox.refused_ports.is_empty();
     let network =
@@ -65,6 +64,23 @@ fn build(
     for port in connectable(&sandbox.refused_ports).filter(|_| connects) {
         ruleset = ruleset.add_rule(NetPort::new(port, AccessNet::ConnectTcp))?;
     }
+    Ok(add_files(ruleset, grants, sandbox)?.restrict_self()?.ruleset)
+}
+
+/// A ruleset of files alone, which a trusted engine puts in force below the sandbox's own.
+pub fn inner_ruleset(grants: &Grants, sandbox: &Sandbox) -> Option<OwnedFd> {
+    let handled = Ruleset::default()
+        .set_compatibility(CompatLevel::BestEffort)
+        .handle_access(AccessFs::from_all(NEWEST));
+    add_files(handled.ok()?.create().ok()?, grants, sandbox).ok()?.into()
+}
+
+fn add_files(
+    mut ruleset: RulesetCreated,
+    grants: &Grants,
+    sandbox: &Sandbox,
+) -> Result<RulesetCreated, landlock::RulesetError> {
+    let write = AccessFs::from_all(NEWEST) & !BitFlags::from(AccessFs::IoctlDev);
     // Writable paths are readable, too.
     let read = grants.read.difference(&grants.write).map(|path| (path, AccessFs::from_read(NEWEST)));
     let devices = sandbox.files.devices.iter().map(|path| (path, AccessFs::IoctlDev.into()));
@@ -73,7 +89,7 @@ fn build(
             ruleset = ruleset.add_rule(PathBeneath::new(fd, access))?;
         }
     }
-    Ok(ruleset.restrict_self()?.ruleset)
+    Ok(ruleset)
 }
 
 /// `None` for what is not there, or what this user may not reach anyway, or where a link has appeared since somebody looked.

@@ -85,9 +85,6 @@ pub fn isolate(plan: &Plan<'_>) -> Result<(), String> {
         set_read_only(&path)?;
     }
     close(&writable)?;
-    for path in &plan.rules.tables.read_only {
-        while_present(path, || bind(path).and_then(|()| set_read_only(path)))?;
-    }
     let quiet = libc::MS_NOSUID | libc::MS_NODEV;
     private_devices(devices, plan.shm_bytes)?;
     if plan.private_proc {
@@ -105,25 +102,13 @@ pub fn isolate(plan: &Plan<'_>) -> Result<(), String> {
     plan.rules.lent.iter().try_for_each(|path| set_read_only(path))?;
     if let Some(covered) = &covered {
         // Paths below it are out of sight already.
-        let elsewhere = plan
-            .rules
-            .hidden
-            .iter()
-            .chain(&plan.rules.tables.hidden)
-            .filter_map(|path| real(path))
-            .collect::<BTreeSet<_>>()
-            .into_iter();
+        let elsewhere =
+            plan.rules.hidden.iter().filter_map(|path| real(path)).collect::<BTreeSet<_>>().into_iter();
         hide(covered, elsewhere.filter(|path| !path.starts_with(covered)))?;
         set_read_only(covered)?;
     }
     // The old one is still below the picture, and `..` would lead on from there.
     err("enter", plan.scratch, rustix::process::chdir(plan.scratch))
-}
-
-/// A table's owner may replace or delete its files at this very moment, which must not fail the launch.
-fn while_present(path: &Path, step: impl Fn() -> Result<(), String>) -> Result<(), String> {
-    let again = |_| if path.exists() { step() } else { Ok(()) };
-    step().or_else(again).or_else(again)
 }
 
 /// Makes directories that a payload of any user gets through.
@@ -348,7 +333,7 @@ fn hide(picture: &Path, paths: impl Iterator<Item = PathBuf>) -> Result<(), Stri
         // It may be in one that is hidden already.
         let Ok(metadata) = std::fs::symlink_metadata(&path) else { continue };
         let nothing = if metadata.is_dir() { &dir } else { &file };
-        while_present(&path, || err("hide", &path, mount(Some(nothing), &path, None, libc::MS_BIND, None)))?;
+        err("hide", &path, mount(Some(nothing), &path, None, libc::MS_BIND, None))?;
     }
     Ok(())
 }

@@ -43,10 +43,10 @@ pub fn forget_root() -> rustix::io::Result<()> {
     rustix::thread::set_capabilities_secure_bits(bits)
 }
 
-/// `id` as user and as only group.
-pub fn become_user(id: u32) -> rustix::io::Result<()> {
+/// `id` as user and as group, with at most one other group.
+pub fn become_user(id: u32, other_group: Option<u32>) -> rustix::io::Result<()> {
     let (uid, gid) = (Uid::from_raw(id), Gid::from_raw(id));
-    rustix::thread::set_thread_groups(&[])?;
+    rustix::thread::set_thread_groups(other_group.map(Gid::from_raw).as_slice())?;
     rustix::thread::set_thread_res_gid(gid, gid, gid)?;
     rustix::thread::set_thread_res_uid(uid, uid, uid)
 }

@@ -4,6 +4,8 @@
 //! EPERM, as they would for want of a right; `clone3` with ENOSYS, because its flags lie in memory where a filter cannot look:
 //! the C library then uses `clone`.
 
+use crate::sandbox::facts::LANDLOCK_TRUNCATE;
+use crate::sandbox::spec::Sandbox;
 use seccompiler::{
     BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter, SeccompRule,
     TargetArch, sock_filter,
@@ -80,15 +82,28 @@ const NAMESPACES: [i32; 7] = [
     libc::CLONE_NEWCGROUP,
 ];
 
-/// Both programs, compiled. To be made before the fork.
-pub fn programs() -> Result<[BpfProgram; 2], String> {
-    compile().map_err(|error| error.to_string())
+/// The calls that would get past Landlock in a confined sandbox.
+pub fn beyond_landlock(sandbox: &Sandbox, landlock_abi: u32) -> Vec<libc::c_long> {
+    let mut calls = Vec::new();
+    if sandbox.files.data_dirs.is_some() {
+        calls.extend((landlock_abi < LANDLOCK_TRUNCATE).then_some(libc::SYS_truncate));
+        // A watch tells the names in a directory that cannot be listed, such as that of another application's sockets.
+        calls.extend(
+            [libc::SYS_inotify_add_watch, libc::SYS_fanotify_mark].into_iter().filter(|_| !sandbox.mounts),
+        );
+    }
+    calls
 }
 
-fn compile() -> Result<[BpfProgram; 2], seccompiler::BackendError> {
+/// Both programs, compiled, with `more` refused calls. To be made before the fork.
+pub fn programs(more: &[libc::c_long]) -> Result<[BpfProgram; 2], String> {
+    compile(more).map_err(|error| error.to_string())
+}
+
+fn compile(more: &[libc::c_long]) -> Result<[BpfProgram; 2], seccompiler::BackendError> {
     let arch = TargetArch::try_from(std::env::consts::ARCH)?;
     let mut refused: BTreeMap<i64, Vec<SeccompRule>> =
-        REFUSED.iter().map(|call| (*call, Vec::new())).collect();
+        REFUSED.iter().chain(more).map(|call| (*call, Vec::new())).collect();
     let namespaces = NAMESPACES.iter().map(|flag| {
         let flag = *flag as u64;
         let op = SeccompCmpOp::MaskedEq(flag);
