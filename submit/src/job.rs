@@ -190,7 +190,8 @@ fn connect(common: &Common, flags: &Submission, settings: &Settings) -> Result<C
         exit::note(&one_command::on_cluster(&master.to_string(), settings.master_origin()));
     }
 
-    let Security { credentials, authorities } = Security::load(settings.security_dir.as_deref(), &master)?;
+    let Security { credentials, authorities, .. } =
+        Security::load(settings.security_dir.as_deref(), &master)?;
     // What is printed beside the id of a detached application would be noise.
     let manager = Manager::Cluster(Cluster::new(&master, credentials, common.quiet || settings.detach));
     Ok(Connection { master: master.to_string(), manager, authorities, containers: None })

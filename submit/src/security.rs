@@ -15,6 +15,7 @@ pub struct Security {
     pub credentials: Credentials,
     /// What a client-mode driver has to know.
     pub authorities: Option<Authorities>,
+    pub dir: Option<PathBuf>,
 }
 
 impl Security {
@@ -49,6 +50,7 @@ impl Security {
         Ok(Self {
             credentials: Credentials { tls: Some(user.to_masters), token: Some(user.token) },
             authorities: Some(user.authorities),
+            dir: Some(dir.to_owned()),
         })
     }
 }

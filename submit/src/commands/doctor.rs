@@ -1,5 +1,7 @@
 //! `submit doctor`: what commonly goes wrong, looked at from here.
 
+mod closed;
+
 use super::{masters, workers};
 use crate::display::{self, duration, now_ms, one_line, plural};
 use crate::exit::{Exit, Failure};
@@ -10,10 +12,9 @@ use crate::security::Security;
 use firesteel_common::MasterUrl;
 use firesteel_common::store_check::{Finding, Verdict};
 use firesteel_proto::channel::authority;
-use firesteel_proto::v1::{DiskSpace, ListMembersResponse, ListStandingRequest, WorkerInfo};
+use firesteel_proto::v1::{DiskSpace, ListMembersResponse, ListStandingRequest};
 use firesteel_security::{ClientTls, EXPIRED, RENEW_DAYS, RENEW_WITHIN, refusal};
 use std::collections::BTreeMap;
-use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::net::TcpStream;
@@ -51,7 +52,7 @@ pub async fn run(cluster: &Cluster, url: &MasterUrl, security: &Security) -> Res
         checks.push(check);
     }
     if any_master {
-        masters_and_workers(cluster, security, &mut checks).await;
+        masters_and_workers(cluster, url, security, &mut checks).await;
         checks.extend(old_dialect_schedules(cluster).await);
     }
     report(checks)
@@ -177,46 +178,6 @@ fn owners(members: &ListMembersResponse) -> Outcome {
     )
 }
 
-/// Whether a script can read the warehouse's files around the grants, as with pandas.
-fn grants(warehouse: &str, workers: &[&WorkerInfo]) -> Outcome {
-    if warehouse.contains("://") && !warehouse.starts_with("file:") {
-        return Outcome::Warning(
-            "the warehouse is in a store, where a script reads and writes all that its keys or its worker's login may".to_owned(),
-            "grants only prevent mistakes there; give each team keys that the store's policy limits to its databases",
-        );
-    }
-
-    let hides_files = |worker: &WorkerInfo| {
-        worker.sandbox.as_ref().is_some_and(|sandbox| sandbox.label.contains("namespaces"))
-    };
-    let open =
-        Vec::from_iter(workers.iter().filter(|worker| !hides_files(worker)).map(|worker| worker.id.as_str()));
-    if !open.is_empty() {
-        return Outcome::Warning(
-            format!(
-                "scripts can open the files of all tables on {}, without mount namespaces",
-                open.join(", ")
-            ),
-            "give those workers the right to make namespaces: their logs say what they lack",
-        );
-    }
-
-    let path = warehouse.trim_start_matches("file:");
-    if std::fs::metadata(path).is_ok_and(|found| found.permissions().mode() & 0o001 != 0) {
-        return Outcome::Warning(
-            format!(
-                "every user of this machine can enter {path}, and so can the scripts of client and local mode"
-            ),
-            "let only the workers' user enter it, with chmod o-rwx, and submit in cluster mode",
-        );
-    }
-    let unseen = match std::path::Path::new(path).exists() {
-        true => "",
-        false => "; the warehouse is not on this machine, so who else can enter it is not checked",
-    };
-    Outcome::Good(format!("sandboxes hide the tables that exist when an application starts{unseen}"))
-}
-
 /// One finding for each standing application whose runs all fail. `masters_and_workers` reports masters that do not answer.
 async fn old_dialect_schedules(cluster: &Cluster) -> Vec<Check> {
     let list = async |leader| client(&leader).list_standing(ListStandingRequest {}).await;
@@ -243,7 +204,12 @@ fn disk_space(disk: &DiskSpace) -> Outcome {
     }
 }
 
-async fn masters_and_workers(cluster: &Cluster, security: &Security, checks: &mut Vec<Check>) {
+async fn masters_and_workers(
+    cluster: &Cluster,
+    url: &MasterUrl,
+    security: &Security,
+    checks: &mut Vec<Check>,
+) {
     let mut check = |what: &str, outcome| checks.push(Check { what: one_line(what), outcome });
     let (members, listed) = match tokio::join!(masters::members(cluster), workers::workers(cluster)) {
         (Ok(members), Ok(listed)) => (members, listed),
@@ -307,8 +273,11 @@ async fn masters_and_workers(cluster: &Cluster, security: &Security, checks: &mu
             n => Outcome::Good(format!("{} alive", plural(n, "worker"))),
         },
     );
-    if security.authorities.is_some() && members.protects_data && !members.warehouse.is_empty() {
-        check("grants", grants(&members.warehouse, &alive));
+    if let Some(dir) = security.dir.as_deref().filter(|_| !alive.is_empty()) {
+        check("jobs", closed::probe(url, dir, &members, &alive).await);
+        if members.protects_data && !members.warehouse.is_empty() {
+            check("grants", closed::warehouse(&members.warehouse, &alive));
+        }
     }
     let to_workers = security.to_workers();
     for worker in alive {
