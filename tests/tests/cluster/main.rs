@@ -9,6 +9,7 @@ mod cached;
 mod catalog;
 mod check;
 mod ci;
+mod closed;
 mod clouds;
 mod cluster_warehouse;
 mod commits;
