@@ -5,6 +5,8 @@ import os
 import subprocess
 import sys
 import time
+import urllib.error
+import urllib.request
 from pathlib import Path
 
 from paths import BIN_DIR, TARGET
@@ -34,6 +36,16 @@ def ended(process, code=0):
     printed, said = process.communicate(timeout=PATIENCE_SECONDS)
     assert process.returncode == code, f"{printed}\n{said}"
     return printed, said
+
+
+def request(url, method="GET", body=None, **headers):
+    data = None if body is None else json.dumps(body).encode()
+    call = urllib.request.Request(url, data, {"Content-Type": "application/json", **headers}, method=method)
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(call) as response:
+            return response.status, json.load(response)
+    except urllib.error.HTTPError as error:
+        return error.code, json.load(error)
 
 
 class Site:

@@ -3,25 +3,13 @@
 import json
 import signal
 import subprocess
-import urllib.error
-import urllib.request
 from functools import partial
 
 import pytest
-from bed import HERE, JOBS, ended, wait_until
+from bed import HERE, JOBS, ended, request, wait_until
 from paths import TARGET
 
 GATED = JOBS / "gated.py"
-
-
-def request(url, method="GET", body=None, **headers):
-    data = None if body is None else json.dumps(body).encode()
-    call = urllib.request.Request(url, data, {"Content-Type": "application/json", **headers}, method=method)
-    try:
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(call) as response:
-            return response.status, json.load(response)
-    except urllib.error.HTTPError as error:
-        return error.code, json.load(error)
 
 
 def gate(site, name, go=None):
@@ -81,6 +69,7 @@ def test_do_as_is_followed_or_refused(site):
     assert [one["user"] for one in site.applications()] == ["bob"]
 
     assert [code(token, "GET") for token in ("admin", "ann")] == [200, 403]
+    wait_until(lambda: states(site) == ["failed"])
     number = request(batches, Authorization=f"Bearer {site.token('admin')}")[1]["sessions"][0]["id"]
     assert [code("admin", "GET", path=f"/{number}/log?doAs={user}") for user in ("bob", "ann")] == [200, 403]
 

@@ -45,18 +45,3 @@ impl Principal {
 /// An extension of a request: the admin who makes it for its [`Principal`].
 #[derive(Debug, Clone)]
 pub struct Proxy(pub Principal);
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_an_admin_acts_for_another_user_who_is_no_admin() {
-        let acting =
-            |access, wanted| Principal { name: "superset".to_owned(), access }.acting_for("bob", wanted).ok();
-        let bob = Principal { name: "bob".to_owned(), access: Access::Operate };
-        assert_eq!(acting(Access::Admin, Access::Operate), Some(bob));
-        assert_eq!(acting(Access::Admin, Access::Admin), None);
-        assert_eq!(acting(Access::Operate, Access::View), None);
-    }
-}
