@@ -204,7 +204,12 @@ fn command(
         .envs([("PYTHONHASHSEED", "0"), ("PYTHONUNBUFFERED", "1")])
         .env_remove("MASTER")
         .env_remove("SPARK_REMOTE");
-    command.envs(launch.worker.as_ref().map(|worker| ("SPARK_USER", &worker.user)));
+    if let Some(worker) = &launch.worker {
+        // A confined sandbox may have no `/tmp`.
+        let temporary = format!("\"-Djava.io.tmpdir={}\"", launch.application.scratch_dir.display());
+        let options = format!("{temporary} {}", env::var("SPARK_SUBMIT_OPTS").unwrap_or_default());
+        command.env("SPARK_USER", &worker.user).env("SPARK_SUBMIT_OPTS", options);
+    }
     if script.is_interactive && env::var_os("PYSPARK_DRIVER_PYTHON").is_none() {
         command
             .env("PYSPARK_DRIVER_PYTHON", interpreter::interpreter(launch, &launch.application.scratch_dir)?);
