@@ -211,7 +211,7 @@ impl Connection {
         let driver = if class.is_empty() { "its JDBC driver" } else { class };
         unsupported(
             format!("{} without {driver}", self.scheme),
-            "give the driver's jar with --jars or spark.jars",
+            "give the driver's jar with --jars or spark.jars; SQL that runs on a worker needs it at a path that jobs there may read",
         )
     }
 

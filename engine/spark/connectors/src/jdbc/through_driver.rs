@@ -53,7 +53,9 @@ fn jars_at(cx: &StatementContext<'_>, entry: &str) -> Vec<PathBuf> {
         }
         None => vec![cx.absolute(entry).into()],
     };
-    paths.retain(|path| path.extension().is_some_and(|extension| extension == "jar") && path.is_file());
+    // A sandbox shows files that it does not open.
+    let opens = |path: &Path| path.is_file() && std::fs::File::open(path).is_ok();
+    paths.retain(|path| path.extension().is_some_and(|extension| extension == "jar") && opens(path));
     paths.sort();
     paths
 }
