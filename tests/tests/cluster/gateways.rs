@@ -48,3 +48,9 @@ fn dstreams_and_the_users_own_spark_run() {
         assert_pass_in_turns(["test_dstreams.py", "test_own_spark.py"], Share::ALL, &[]);
     }
 }
+
+#[test]
+fn no_kind_of_job_reaches_a_table_without_a_grant() {
+    let Some(mut command) = pytest_of("test_closed.py") else { return };
+    pytest::assert_bed_passes(&mut command, "test_closed.py", Share::ALL);
+}
