@@ -152,6 +152,33 @@ def test_a_job_outlives_the_leader_and_a_worker_and_a_backup_restores_it(cluster
     assert release.status(job)["state"] == "FINISHED"
 
 
+def test_grants_hold_in_the_workers_pods(cluster, tmp_path):
+    release = Release(cluster, tmp_path)
+    release.make_secrets()
+    release.make_volumes("masters")
+    volume = {
+        "volumes": [{"name": "tables", "emptyDir": {}}],
+        "volumeMounts": [{"name": "tables", "mountPath": "/mnt"}],
+    }
+    # With one worker, a volume of the pod's own will do.
+    values = tmp_path / "values.json"
+    values.write_text(json.dumps({"warehouse": "/mnt/warehouse", "worker": {"replicas": 1, **volume}}))
+    release.install(f"--values={values}")
+    cluster.wait(lambda: "ALIVE" in release.submit("workers"))
+
+    def sql_of_admin(script):
+        return release.submit("--num-executors=1", "-o", "csv", "-e", script, role="admin").splitlines()[1:]
+
+    create = "CREATE DATABASE hr; CREATE TABLE hr.pay USING text AS SELECT 'secret'"
+    [url] = sql_of_admin(f"{create}; SELECT input_file_name() FROM hr.pay")
+    job = [HERE.parent / "gateways/jobs/opens.py", "/etc/passwd", url.removeprefix("file://")]
+    printed = release.submit("--num-executors=1", "--deploy-mode=cluster", *job)
+    assert "root:" in printed
+    assert "secret" not in printed
+    assert sql_of_admin("TABLE hr.pay") == ["secret"]
+    assert "ok    jobs: a job has tried" in release.submit("doctor")
+
+
 def check_values(release):
     assert release.service["spec"]["sessionAffinity"] == "None"
     assert release.service["metadata"]["annotations"]["service.beta.kubernetes.io/aws-load-balancer-internal"] == "true"
